@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
@@ -124,6 +125,7 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 			position: f.records[0].position,
 			resent:   mayBeSent && d.backlog.isResent(f.records[0]),
 			isRepeat: f.isRepeat,
+			class:    congestion.CatchUp,
 			evidence: d.sender.loadEvidence(f.records[0].tenant),
 			onStuck:  func() { d.requestRestart(startLanes) },
 			trySkip:  d.trySkip,

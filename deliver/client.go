@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -21,6 +22,7 @@ type receiverClient struct {
 	retries  *cell.Cell[struct{}] // set by RetryNow
 	hurried  *cell.Cell[uint64]   // earlier records do not wait for others; set by Hurry
 	gate     *gate
+	flow     *congestion.Flow
 	size     sizeLimit
 	load     senderStats
 
@@ -109,7 +111,14 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 		return result{}, ctx.Err()
 	}
 
+	if err := c.flow.Acquire(ctx, j.class); err != nil {
+		return result{}, err
+	}
+
 	start := time.Now()
+	ending := congestion.Failed
+	defer func() { c.flow.Release(start, ending) }()
+
 	a := c.codec.signal.Post(ctx, recs, try)
 	if a.Unheard && ctx.Err() != nil {
 		return result{}, ctx.Err()
@@ -118,7 +127,10 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 	elapsed := time.Since(start)
 	isProcessed := a.isAccepted() || a.isFromReceiver()
 	if isProcessed {
+		ending = congestion.Processed
 		c.load.partLatency.Store(int64(elapsed))
+	} else if a.TimedOut {
+		ending = congestion.TimedOut
 	}
 
 	// The small requests of a search say nothing about the lanes.

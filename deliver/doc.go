@@ -38,7 +38,8 @@
 //
 // The lanes of a backlog were chosen when it was written. If they are too few for the receiver's
 // latency, the Endpoint regroups the backlog by series and sends it with up to Settings.MaxSenders
-// requests at a time (catchup.go). After a rate limit it sends one request at a time.
+// requests at a time (catchup.go). After a rate limit it sends one request at a time, and after
+// timeouts as many as its congestion.Limiter allows.
 //
 // # Invariants
 //

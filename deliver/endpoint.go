@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -71,6 +73,9 @@ type Config struct {
 	// Came. If it is nil, a backlog has as many senders as it has lanes.
 	Splitter Splitter
 
+	// Limiter limits concurrent requests after timeouts, together with other endpoints. It may be nil.
+	Limiter *congestion.Limiter
+
 	Budget *queue.Budget // caps the disk space together with other endpoints; may be nil
 	Resent bool          // another node may have sent the records before
 }
@@ -128,6 +133,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		retries: cell.New(struct{}{}),
 		hurried: cell.New[uint64](0),
 		gate:    newGate(),
+		flow:    cmp.Or(cfg.Limiter, &congestion.Limiter{}).NewFlow(),
 	}
 	e.client.configure(s)
 

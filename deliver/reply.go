@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -160,6 +161,7 @@ func (r Reply) Answer(o Outcome, b Blame) Answer {
 	a.Failure = r.classifyFailure()
 	a.Text = Reason(r.Status, a.Failure.Detail, r.Err)
 
+	a.TimedOut = congestion.IsTimeout(r.Err) || r.Status == http.StatusRequestTimeout || r.Status == http.StatusGatewayTimeout
 	a.Throttled = o == Failed && r.Status == http.StatusTooManyRequests
 	if o.isFailure() {
 		a.RetryAfter = r.RetryAfter

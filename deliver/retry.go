@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 )
 
 // A result is the response that has ended the attempts to send a batch.
@@ -78,7 +80,12 @@ func (d *delivery) sendOnce(ctx context.Context) (done bool, err error) {
 		return d.settle(d.deliverInParts(ctx, d.codec.cutBatch(r.batch), d.job))
 	}
 
-	sent, err := d.client.postGated(ctx, r.batch, d.job, d.newTry())
+	attempt := d.job
+	if r.TimedOut {
+		attempt.class = congestion.Retry
+	}
+
+	sent, err := d.client.postGated(ctx, r.batch, attempt, d.newTry())
 	if err != nil {
 		return false, err
 	}

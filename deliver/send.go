@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -41,6 +42,7 @@ type job struct {
 	cause       *Answer   // the response that a search examines; nil outside searches
 	searchAfter time.Time // until then, failures are only retried
 
+	class    congestion.Class
 	evidence *evidence
 	ahead    *lookahead // nil in a window
 

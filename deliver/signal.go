@@ -116,6 +116,7 @@ type Answer struct {
 	RetryAfter time.Duration     // delay that the receiver requests; 0: none
 	Tries      int               // drop the request after this many such responses; 0: never
 	Unheard    bool              // there was no response
+	TimedOut   bool              // the client or a proxy has given up waiting
 	Repeated   bool              // see Reply
 	Broken     bool              // the receiver itself has failed, not a proxy or the network
 	Throttled  bool              // a rate limit or quota has failed the request

@@ -4,6 +4,7 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/otel/backlog"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -36,10 +37,11 @@ func convertError(err error) Reply {
 	}
 
 	a := deliver.Answer{
-		Outcome: deliver.Failed,
-		Code:    "otlp_Unknown",
-		Text:    status.HidePasswords(err.Error()),
-		Unheard: true,
+		Outcome:  deliver.Failed,
+		Code:     "otlp_Unknown",
+		Text:     status.HidePasswords(err.Error()),
+		Unheard:  true,
+		TimedOut: congestion.IsTimeout(err),
 	}
 	if consumererror.IsPermanent(err) {
 		a.Outcome = deliver.Rejected

@@ -122,6 +122,7 @@ func classifyGRPCError(err error) deliver.Answer {
 		a.Throttled = true
 	default:
 		a.Unheard = a.RetryAfter <= 0
+		a.TimedOut = s.Code() == codes.DeadlineExceeded
 	}
 
 	switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -50,6 +51,7 @@ type sharedState struct {
 	placeholder string // the key under which data has waited for a usable URL; may be empty
 	log         *slog.Logger
 	quota       *Quota
+	limiter     congestion.Limiter
 	protocol    Protocol
 	settings    atomic.Pointer[Settings]
 

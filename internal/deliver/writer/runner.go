@@ -66,6 +66,7 @@ func (qs *queueSet) newRunner(role queueRole, name, root string, log *slog.Logge
 	cfg.Log = log
 	cfg.Items = qs.cfg.Items
 	cfg.Budget = qs.quota.disk
+	cfg.Limiter = &qs.limiter
 	cfg.Resent = role == guestRole
 
 	r := &queueRunner{

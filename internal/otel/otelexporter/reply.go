@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/otel/instrument"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/otel"
@@ -54,6 +55,7 @@ func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropp
 func newNetworkReply(err error) otel.Reply {
 	r := newReply(deliver.Failed, "network", err)
 	r.Unheard = true
+	r.TimedOut = congestion.IsTimeout(err)
 	r.Failure.Detail = condition.Summarise(err)
 	return r
 }

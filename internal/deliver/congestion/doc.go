@@ -1,0 +1,11 @@
+// Package congestion limits the concurrent requests to a receiver after timeouts.
+//
+// Requests share the network and the receiver. If they are too many, all of them time out, and so do
+// their retries, although fewer would succeed.
+//
+// There is no limit until concurrent requests time out. As in TCP's slow start, it then begins at one
+// and grows with each response. If requests time out again, it is halved and held for a while.
+//
+// Invariant: a queue whose requests do not time out can always send, so tenants that hang do not
+// block the others.
+package congestion

@@ -1,0 +1,139 @@
+package push
+
+import (
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/logs"
+)
+
+// linkTimeout is the default timeout of loki.write.
+const linkTimeout = 10 * time.Second
+
+// A narrowLink divides its bandwidth equally between the requests in progress. A request that has not
+// passed within linkTimeout is lost.
+type narrowLink struct {
+	bytesPerSecond float64
+
+	active   atomic.Int64
+	timeouts atomic.Int64
+}
+
+func (l *narrowLink) intercept(w http.ResponseWriter, body []byte) bool {
+	const step = 50 * time.Millisecond
+
+	l.active.Add(1)
+	defer l.active.Add(-1)
+
+	start := time.Now()
+	for left := float64(len(body)); left > 0; {
+		if time.Since(start) > linkTimeout {
+			l.timeouts.Add(1)
+			w.WriteHeader(http.StatusRequestTimeout)
+			return true
+		}
+
+		time.Sleep(step)
+		left -= l.bytesPerSecond * step.Seconds() / float64(l.active.Load())
+	}
+	return false
+}
+
+// The link carries three and a half times the usual rate, so the backlog of five minutes needs two more
+// without any waste. At most six full requests at a time pass it within the timeout.
+func TestBacklogCatchesUpOverANarrowLink(t *testing.T) {
+	for _, tenants := range []int{1, 20} {
+		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fx := newLinkFixture(t, tenants)
+				defer fx.close()
+
+				fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
+				fx.writeFor(5 * time.Minute)
+				fx.SetFault(nil)
+
+				link := &narrowLink{bytesPerSecond: 3000}
+				fx.setIntercept(link.intercept)
+				fx.writeFor(5 * time.Minute)
+
+				if link.timeouts.Load() == 0 {
+					t.Error("no request has timed out")
+				}
+				fx.checkCurrent()
+			})
+		})
+	}
+}
+
+// One request at a time would deliver only twice the usual rate.
+func TestTimeoutsOfAnOutageDoNotSlowDownItsCatchUp(t *testing.T) {
+	for _, tenants := range []int{1, 20} {
+		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fx := newLinkFixture(t, tenants)
+				defer fx.close()
+
+				link := &narrowLink{bytesPerSecond: 0}
+				fx.setIntercept(link.intercept)
+				fx.writeFor(5 * time.Minute)
+
+				fx.setIntercept(func(http.ResponseWriter, []byte) bool {
+					time.Sleep(2 * time.Second)
+					return false
+				})
+				fx.writeFor(time.Minute)
+
+				fx.checkCurrent()
+			})
+		})
+	}
+}
+
+const linkStreams = 100
+
+// A linkFixture writes about 850 bytes a second, in requests of up to 4 KiB.
+type linkFixture struct {
+	*fixture
+	tenants int
+	lines   int // of each stream
+}
+
+func newLinkFixture(t *testing.T, tenants int) *linkFixture {
+	fx := newFixture(t, func(c *Config) {
+		c.Drain = 0
+		c.Endpoints[0].BatchBytes = 4096
+		c.Endpoints[0].MaxBackoff = 10 * time.Second
+		c.Endpoints[0].Timeout = linkTimeout
+	})
+	return &linkFixture{fixture: fx, tenants: tenants}
+}
+
+func (fx *linkFixture) writeFor(d time.Duration) {
+	const interval = 5 * time.Second
+
+	for range d / interval {
+		var batch []logs.Entry
+		for s := range linkStreams {
+			tenant := fmt.Sprint("t", s%fx.tenants)
+			batch = append(batch, fx.newEntry(fmt.Sprint(s, " ", fx.lines), "stream", fmt.Sprint(s), "__tenant_id__", tenant))
+		}
+
+		if err := fx.Append(fx.t.Context(), batch); err != nil {
+			fx.t.Fatal(err)
+		}
+		fx.lines++
+		time.Sleep(interval)
+	}
+}
+
+// checkCurrent checks that the receiver has all lines, in order, 10 s after the last was written.
+func (fx *linkFixture) checkCurrent() {
+	fx.t.Helper()
+
+	time.Sleep(5 * time.Second)
+	fx.checkOrder(linkStreams, fx.lines)
+}
