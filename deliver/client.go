@@ -117,7 +117,7 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 
 	start := time.Now()
 	ending := congestion.Failed
-	defer func() { c.flow.Release(start, ending) }()
+	defer func() { c.flow.Release(start, sumPayloads(recs), ending) }()
 
 	a := c.codec.signal.Post(ctx, recs, try)
 	if a.Unheard && ctx.Err() != nil {
@@ -151,6 +151,13 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 		c.load.rejected.Add(1)
 	}
 	return result{Answer: a, elapsed: time.Since(queued)}, nil
+}
+
+func sumPayloads(recs []queue.Record) (bytes int) {
+	for _, rec := range recs {
+		bytes += len(rec.Payload)
+	}
+	return bytes
 }
 
 func (c *receiverClient) recordAccept(a Answer, items int64, try Try) {

@@ -43,22 +43,22 @@ func (l *narrowLink) intercept(w http.ResponseWriter, body []byte) bool {
 	return false
 }
 
-// The link carries three and a half times the usual rate, so the backlog of five minutes needs two more
+// The link carries three and a half times the usual rate, so the backlog of ten minutes needs four more
 // without any waste. At most six full requests at a time pass it within the timeout.
 func TestBacklogCatchesUpOverANarrowLink(t *testing.T) {
-	for _, tenants := range []int{1, 20} {
+	for _, tenants := range []int{1, 50} {
 		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fx := newLinkFixture(t, tenants)
 				defer fx.close()
 
 				fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
-				fx.writeFor(5 * time.Minute)
+				fx.writeFor(10 * time.Minute)
 				fx.SetFault(nil)
 
 				link := &narrowLink{bytesPerSecond: 3000}
 				fx.setIntercept(link.intercept)
-				fx.writeFor(5 * time.Minute)
+				fx.writeFor(7 * time.Minute)
 
 				if link.timeouts.Load() == 0 {
 					t.Error("no request has timed out")
@@ -110,6 +110,12 @@ func newLinkFixture(t *testing.T, tenants int) *linkFixture {
 		c.Endpoints[0].Timeout = linkTimeout
 	})
 	return &linkFixture{fixture: fx, tenants: tenants}
+}
+
+// close also waits for the requests that are still on the link.
+func (fx *linkFixture) close() {
+	fx.fixture.close()
+	time.Sleep(2 * linkTimeout)
 }
 
 func (fx *linkFixture) writeFor(d time.Duration) {

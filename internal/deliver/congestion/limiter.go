@@ -14,7 +14,7 @@ type Class uint8
 // The classes of requests.
 const (
 	Regular Class = iota // never waits
-	CatchUp              // waits while its Flow has another request
+	CatchUp              // waits if its Flow has another request, or has just timed out
 	Retry                // follows a timeout, and always waits
 )
 
@@ -46,7 +46,10 @@ type Limiter struct {
 // A Flow is the part of one queue in a Limiter. It is safe for concurrent use.
 type Flow struct {
 	limiter *Limiter
-	active  int // guarded by limiter.mu
+
+	// These are guarded by limiter.mu.
+	active      int
+	hasTimedOut bool // its latest request
 }
 
 // NewFlow returns a Flow for one queue.
@@ -73,7 +76,8 @@ func (f *Flow) tryAcquire(class Class) (released <-chan struct{}, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	mayWait := class == Retry || (class == CatchUp && f.active > 0)
+	isIdleAndHealthy := f.active == 0 && !f.hasTimedOut
+	mayWait := class == Retry || (class == CatchUp && !isIdleAndHealthy)
 	if mayWait && l.limit.isReached(l.active) {
 		if l.released == nil {
 			l.released = make(chan struct{})
@@ -86,21 +90,24 @@ func (f *Flow) tryAcquire(class Class) (released <-chan struct{}, ok bool) {
 	return nil, true
 }
 
-// Release ends a request that was sent at start.
-func (f *Flow) Release(start time.Time, result Result) {
+// Release ends a request of that many bytes that was sent at start.
+func (f *Flow) Release(start time.Time, bytes int, result Result) {
 	l := f.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	r := request{start: start, end: time.Now(), bytes: bytes}
 	switch result {
 	case Processed:
-		l.limit.recordResponse(start, time.Now())
+		l.limit.recordResponse(r)
 	case TimedOut:
-		l.limit.recordTimeout(start, time.Now(), l.active)
+		l.limit.recordTimeout(r, l.active)
 	}
 
 	l.active--
 	f.active--
+	f.hasTimedOut = result == TimedOut
+
 	if l.released != nil {
 		close(l.released)
 		l.released = nil

@@ -8,7 +8,10 @@ import (
 	"time"
 )
 
-const timeout = 10 * time.Second
+const (
+	timeout   = 10 * time.Second
+	fullBytes = 1000
+)
 
 // sendTogether sends n concurrent requests that end with result after latency.
 func sendTogether(f *Flow, n int, latency time.Duration, result Result) {
@@ -19,7 +22,7 @@ func sendTogether(f *Flow, n int, latency time.Duration, result Result) {
 
 	time.Sleep(latency)
 	for range n {
-		f.Release(start, result)
+		f.Release(start, fullBytes, result)
 	}
 }
 
@@ -56,27 +59,33 @@ func TestLimitFollowsTheResults(t *testing.T) {
 }
 
 func TestTimeoutsBesideResponses(t *testing.T) {
-	f := func(latency time.Duration, want int) {
+	f := func(latency time.Duration, bytes, want int) {
 		synctest.Test(t, func(t *testing.T) {
 			var l Limiter
-			go sendTogether(l.NewFlow(), 1, latency, Processed)
+			other := l.NewFlow()
+			start := time.Now()
+			other.tryAcquire(Regular)
+			time.AfterFunc(latency, func() { other.Release(start, bytes, Processed) })
+
 			sendTogether(l.NewFlow(), 20, timeout, TimedOut)
 
 			if got := l.limit.requests; got != want {
-				t.Errorf("beside a response after %s, the limit is %d; want %d", latency, got, want)
+				t.Errorf("beside a response to %d bytes after %s, the limit is %d; want %d", bytes, latency, got, want)
 			}
 		})
 	}
 
-	f(2*time.Second, 0)
-	f(8*time.Second, 1)
+	f(2*time.Second, fullBytes, 0)
+	f(2*time.Second, fullBytes/10, 1)
+	f(8*time.Second, fullBytes, 1)
 }
 
 func TestFlowThatHangsDoesNotBlockAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Limiter
-		hanging, healthy := l.NewFlow(), l.NewFlow()
+		hanging, idle, healthy := l.NewFlow(), l.NewFlow(), l.NewFlow()
 		sendTogether(hanging, 2, timeout, TimedOut)
+		sendTogether(idle, 1, timeout, TimedOut)
 
 		f := func(flow *Flow, class Class, want error) {
 			t.Helper()
@@ -90,6 +99,7 @@ func TestFlowThatHangsDoesNotBlockAnother(t *testing.T) {
 
 		f(hanging, Retry, nil)
 		f(hanging, Retry, context.DeadlineExceeded)
+		f(idle, CatchUp, context.DeadlineExceeded)
 		f(healthy, CatchUp, nil)
 		f(healthy, CatchUp, context.DeadlineExceeded)
 		f(healthy, Regular, nil)
