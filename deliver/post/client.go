@@ -173,6 +173,9 @@ func (c *Client) postOnce(ctx context.Context, r *Request, deadline time.Time, k
 		head = c.formatHead(r.URI)
 	}
 	a, keep, err := k.roundTrip(ctx, head, r)
+	if errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil {
+		k.discardUnsent()
+	}
 
 	// After a cancellation, the expired deadline could fail the next request on the connection.
 	isIntact := stop()

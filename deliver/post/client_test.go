@@ -275,3 +275,35 @@ func TestAfterCloseNoConnectionIsKept(t *testing.T) {
 		}
 	})
 }
+
+// The body exceeds the server's receive buffer, so its end is still on the client's side at the timeout.
+func TestRequestDoesNotArriveAfterItsTimeout(t *testing.T) {
+	for _, scheme := range []string{"http", "https"} {
+		timedOut := make(chan struct{})
+		readErr := make(chan error, 1)
+		client := newTestClient(t, scheme, func(_ http.ResponseWriter, r *http.Request) {
+			if r.ContentLength == 0 {
+				return
+			}
+
+			<-timedOut
+			_, err := io.ReadAll(r.Body)
+			readErr <- err
+		})
+
+		// The handshake must not count against the short timeout.
+		if _, err := client.send("", time.Minute); err != nil {
+			t.Fatal(err)
+		}
+
+		_, err := client.send(strings.Repeat("x", 2<<20), time.Second)
+		close(timedOut)
+
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("%s: got %v; want a timeout", scheme, err)
+		}
+		if <-readErr == nil {
+			t.Errorf("%s: the server has received the whole request", scheme)
+		}
+	}
+}

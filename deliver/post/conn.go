@@ -41,6 +41,19 @@ func newConn(nc net.Conn) *conn {
 	return &conn{Conn: nc, socket: newSocket(nc), buf: make([]byte, 0, initialBufferSize)}
 }
 
+// discardUnsent makes Close reset the connection. Otherwise the kernel would go on sending a request that
+// was given up, which would compete with its own retry and arrive twice.
+func (c *conn) discardUnsent() {
+	raw := c.Conn
+	if c.transport != nil {
+		raw = c.transport.Conn
+	}
+
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // only fails on a closed connection
+	}
+}
+
 // errServerClosed means that a reused connection ended before the first byte of a response: the
 // server had closed it, or was about to.
 var errServerClosed = errors.New("connection was closed by the server")
