@@ -59,8 +59,9 @@ func (d *dispatcher) needsCatchUp(sent []queuedRecord) bool {
 	isBatching := time.Since(last.due) < behindAge && !d.client.load.isReaderBlocked.Load()
 	isBehind := last.isLate(latency) && !isBatching
 
-	// More concurrent requests do not help a receiver that fails or limits the rate.
-	isHealthy := d.client.load.retrying.Load() == 0 && !d.client.gate.isThrottled()
+	// More concurrent requests do not help a receiver that fails or limits the rate, nor a full link.
+	isLimited := d.client.gate.isThrottled() || d.client.flow.IsWaiting()
+	isHealthy := d.client.load.retrying.Load() == 0 && !isLimited
 	if !isBehind || !isHealthy || time.Now().Before(d.lanesUntil) {
 		return false
 	}
@@ -99,6 +100,12 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 	close(previous.acked)
 	start := time.Now()
 	for count := 0; ctx.Err() == nil; count++ {
+		// Where the number of lanes changes, the queue seems to end until all earlier records are
+		// acknowledged. A detour through the lanes would regroup requests that may have been stored.
+		if _, hasNext := d.peekRecord(); !hasNext && !awaitClose(ctx, previous.acked) {
+			return
+		}
+
 		f := &flight{acked: make(chan struct{})}
 		if count < len(repeats) {
 			f.window = d.repeatWindow(repeats[count], previous.window)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
@@ -193,6 +194,12 @@ func (d *dispatcher) sendBatch(ctx context.Context, ln *lane, list []queuedRecor
 		ahead:    &lookahead{dispatcher: d, lane: ln, batch: recs},
 		trySkip:  d.trySkip,
 	}
+
+	// The lanes of different tenants must not wait for each other.
+	if j.isLate(d.client.latency()) && !d.client.hasManyTenants.Load() {
+		j.class = congestion.CatchUp
+	}
+
 	if err := d.sender.deliverRecords(ctx, recs, j); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -46,6 +47,7 @@ type Limiter struct {
 // A Flow is the part of one queue in a Limiter. It is safe for concurrent use.
 type Flow struct {
 	limiter *Limiter
+	waiting atomic.Int64 // calls of Acquire
 
 	// These are guarded by limiter.mu.
 	active      int
@@ -57,19 +59,27 @@ func (l *Limiter) NewFlow() *Flow { return &Flow{limiter: l} }
 
 // Acquire waits until a request may be sent. After a nil error the caller must call Release.
 func (f *Flow) Acquire(ctx context.Context, class Class) error {
-	for {
-		released, ok := f.tryAcquire(class)
-		if ok {
-			return nil
-		}
+	released, ok := f.tryAcquire(class)
+	if ok {
+		return nil
+	}
 
+	f.waiting.Add(1)
+	defer f.waiting.Add(-1)
+
+	for !ok {
 		select {
 		case <-released:
+			released, ok = f.tryAcquire(class)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+	return nil
 }
+
+// IsWaiting reports whether the limit holds back a request of f.
+func (f *Flow) IsWaiting() bool { return f.waiting.Load() > 0 }
 
 func (f *Flow) tryAcquire(class Class) (released <-chan struct{}, ok bool) {
 	l := f.limiter
