@@ -83,7 +83,10 @@ func TestTimeoutsBesideResponses(t *testing.T) {
 func TestFlowThatHangsDoesNotBlockAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Limiter
-		hanging, idle, healthy := l.NewFlow(), l.NewFlow(), l.NewFlow()
+		hanging := l.NewFlow()
+		idle := l.NewFlow()
+		healthy := l.NewFlow()
+
 		sendTogether(hanging, 2, timeout, TimedOut)
 		sendTogether(idle, 1, timeout, TimedOut)
 
