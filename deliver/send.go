@@ -42,7 +42,7 @@ type job struct {
 	cause       *Answer   // the response that a search examines; nil outside searches
 	searchAfter time.Time // until then, failures are only retried
 
-	class    congestion.Class
+	class    congestion.Class // decides whether a request waits after timeouts
 	evidence *evidence
 	ahead    *lookahead // nil in a window
 

@@ -6,6 +6,6 @@
 // There is no limit until concurrent requests time out. As in TCP's slow start, it then begins at one
 // and grows with each response. If requests time out again, it is halved and held for a while.
 //
-// Invariant: a queue whose requests do not time out can always send, so tenants that hang do not
-// block the others.
+// Invariant: a queue whose requests do not time out can always have one in progress, so the queues
+// of tenants that hang do not block the others.
 package congestion
