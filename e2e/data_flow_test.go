@@ -314,11 +314,15 @@ func TestTryRulesCannotExhaustTheNode(t *testing.T) {
 	f := func(template, want string) {
 		t.Helper()
 		rules := fmt.Sprintf("stage.template {\nsource = \"a\"\ntemplate = %s\n}\nstage.output { source = \"a\" }", template)
-		if _, page := d.get("/relabel?" + url.Values{"rules": {rules}, "input": {"line"}}.Encode()); !strings.Contains(page, want) {
+		query := url.Values{"rules": {rules}, "input": {"line"}}
+
+		// The client must wait longer than the node's own limit of 30 s.
+		if _, page := d.getWithin(processTimeout, "/relabel?"+query.Encode()); !strings.Contains(page, want) {
 			t.Errorf("%s: the page lacks %q:\n%s", template, want, page)
 		}
 	}
 	f(`sys.env("HOME")`, "not a plain value")
 	f("`{{ $s := .Entry }}{{ range 40 }}{{ $s = print $s $s }}{{ end }}`", "they need more than")
+	f("`{{ range 1000000000000 }}{{ end }}`", "they need more than")
 	f("`{{ ToUpper .Entry }}`", "{} LINE")
 }

@@ -213,7 +213,12 @@ var directTransport = &http.Transport{DisableKeepAlives: true}
 
 // get sends a GET request to the process. The status is 0 if there is no response.
 func (d *divvy) get(path string) (status int, body string) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	return d.getWithin(5*time.Second, path)
+}
+
+// getWithin is like get for a route that may take longer.
+func (d *divvy) getWithin(timeout time.Duration, path string) (status int, body string) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.addr+path, nil)
 	if err != nil {

@@ -25,8 +25,9 @@ import (
 // every visitor. So they run in a child process with limits and without the node's environment.
 const (
 	snippetCommand = "try-snippet"
-	snippetTimeout = 5 * time.Second
-	snippetMemory  = 128 << 20 // in addition to that of the idle process; only on Linux
+	snippetCPUTime = 5 * time.Second
+	snippetTimeout = 30 * time.Second // under a low CPU limit, even the start takes seconds
+	snippetMemory  = 128 << 20        // in addition to that of the idle process; only on Linux
 	snippetOutput  = 256 << 10
 )
 
@@ -78,11 +79,13 @@ func startSnippet(ctx context.Context, r snippet.Request) (string, error) {
 	switch exit, hasExited := errors.AsType[*exec.ExitError](err); {
 	case !hasExited:
 		return string(out), err
+	case ctx.Err() != nil:
+		return "", fmt.Errorf("they need more than %s on this node; use divvy try on the command line", snippetTimeout)
 	case exit.ExitCode() == 1:
 		return "", errors.New(strings.TrimSpace(strings.TrimPrefix(string(exit.Stderr), "Error: ")))
 	}
-	return "", fmt.Errorf("they need more than %s or %d MiB; use divvy try on the command line",
-		snippetTimeout, snippetMemory>>20)
+	return "", fmt.Errorf("they need more than %s of CPU time or %d MiB; use divvy try on the command line",
+		snippetCPUTime, snippetMemory>>20)
 }
 
 // newSnippetCommand returns the command of the child process.
@@ -105,9 +108,9 @@ func newSnippetCommand(con console) *cobra.Command {
 	}
 }
 
-// limitOwnResources also limits the CPU time, in case the parent is killed.
+// limitOwnResources sets limits that hold even if the parent is killed.
 func limitOwnResources() error {
-	seconds := uint64(2 * snippetTimeout / time.Second)
+	seconds := uint64(snippetCPUTime / time.Second)
 	if err := syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: seconds, Max: seconds}); err != nil {
 		return err
 	}
