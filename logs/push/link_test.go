@@ -3,6 +3,7 @@ package push
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -69,6 +70,91 @@ func TestBacklogCatchesUpOverANarrowLink(t *testing.T) {
 	}
 }
 
+// Each change comes while requests wait for the limit. After the second restart, twenty tenants need
+// 5 to 11 minutes.
+func TestChangesDuringACatchUpOverANarrowLinkLoseNothing(t *testing.T) {
+	changes := map[string]func(*linkFixture){
+		"reload":  (*linkFixture).reload,
+		"restart": (*linkFixture).restart,
+	}
+	for name, change := range changes {
+		for _, tenants := range []int{1, 20} {
+			t.Run(fmt.Sprint(name, " with ", tenants, " tenants"), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					fx := newLinkFixture(t, tenants)
+					defer fx.close()
+
+					fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
+					fx.writeFor(10 * time.Minute)
+					fx.SetFault(nil)
+
+					link := &narrowLink{bytesPerSecond: 3000}
+					fx.setIntercept(link.intercept)
+					for range 2 {
+						fx.writeFor(time.Minute)
+						change(fx)
+					}
+					fx.writeFor(15 * time.Minute)
+
+					fx.checkCurrent()
+				})
+			})
+		}
+	}
+}
+
+// The responses take so long that the timeouts look like those of a full link. But here fewer requests
+// are no faster, and one at a time would deliver less than is written.
+func TestBacklogCatchesUpWithASlowReceiverThatSometimesHangs(t *testing.T) {
+	f := func(name string, outage interceptor, hangEvery int64, catchUp time.Duration) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fx := newLinkFixture(t, 10)
+				defer fx.close()
+
+				fx.setIntercept(outage)
+				fx.writeFor(5 * time.Minute)
+
+				fx.setIntercept(respondSlowly(hangEvery))
+				fx.writeFor(catchUp)
+
+				missing := fx.lines - len(fx.receivedLines())/linkStreams
+				if age := time.Duration(missing) * linkInterval; age > time.Minute {
+					t.Errorf("the newest line of a stream is %s old on average", age)
+				}
+			})
+		})
+	}
+
+	fail := func(w http.ResponseWriter, _ []byte) bool {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	}
+	f("one in 30", fail, 30, 3*time.Minute)
+	f("one in 3", fail, 3, 5*time.Minute)
+
+	// This outage starts a limit, which may be held for five minutes.
+	f("one in 30 after timeouts", hang, 30, 10*time.Minute)
+}
+
+func hang(w http.ResponseWriter, _ []byte) bool {
+	time.Sleep(linkTimeout + time.Second)
+	w.WriteHeader(http.StatusRequestTimeout)
+	return true
+}
+
+func respondSlowly(hangEvery int64) interceptor {
+	var requests atomic.Int64
+	return func(w http.ResponseWriter, body []byte) bool {
+		if requests.Add(1)%hangEvery == 0 {
+			return hang(w, body)
+		}
+
+		time.Sleep(linkTimeout * 6 / 10)
+		return false
+	}
+}
+
 // One request at a time would deliver only twice the usual rate.
 func TestTimeoutsOfAnOutageDoNotSlowDownItsCatchUp(t *testing.T) {
 	for _, tenants := range []int{1, 20} {
@@ -77,8 +163,7 @@ func TestTimeoutsOfAnOutageDoNotSlowDownItsCatchUp(t *testing.T) {
 				fx := newLinkFixture(t, tenants)
 				defer fx.close()
 
-				link := &narrowLink{bytesPerSecond: 0}
-				fx.setIntercept(link.intercept)
+				fx.setIntercept(hang)
 				fx.writeFor(5 * time.Minute)
 
 				fx.setIntercept(func(http.ResponseWriter, []byte) bool {
@@ -93,7 +178,10 @@ func TestTimeoutsOfAnOutageDoNotSlowDownItsCatchUp(t *testing.T) {
 	}
 }
 
-const linkStreams = 100
+const (
+	linkStreams  = 100
+	linkInterval = 5 * time.Second
+)
 
 // A linkFixture writes about 850 bytes a second, in requests of up to 4 KiB.
 type linkFixture struct {
@@ -118,10 +206,22 @@ func (fx *linkFixture) close() {
 	time.Sleep(2 * linkTimeout)
 }
 
-func (fx *linkFixture) writeFor(d time.Duration) {
-	const interval = 5 * time.Second
+func (fx *linkFixture) reload() {
+	fx.cfg.Endpoints = slices.Clone(fx.cfg.Endpoints)
+	fx.cfg.Endpoints[0].BatchWait += time.Millisecond
 
-	for range d / interval {
+	if err := fx.Update(fx.cfg); err != nil {
+		fx.t.Fatal(err)
+	}
+}
+
+func (fx *linkFixture) restart() {
+	fx.stop()
+	fx.start()
+}
+
+func (fx *linkFixture) writeFor(d time.Duration) {
+	for range d / linkInterval {
 		var batch []logs.Entry
 		for s := range linkStreams {
 			tenant := fmt.Sprint("t", s%fx.tenants)
@@ -132,7 +232,7 @@ func (fx *linkFixture) writeFor(d time.Duration) {
 			fx.t.Fatal(err)
 		}
 		fx.lines++
-		time.Sleep(interval)
+		time.Sleep(linkInterval)
 	}
 }
 

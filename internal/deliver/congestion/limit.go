@@ -6,8 +6,8 @@ const (
 	// A proxy that reports a timeout sooner than minTimeout has not waited for the request.
 	minTimeout = 500 * time.Millisecond
 
-	// holdTimeouts is the time for which a halved limit stays, in timeouts. Each trial of a higher limit
-	// wastes two or three.
+	// holdTimeouts is the time for which a halved limit stays, in timeouts. On a link that is still
+	// full, finding it again wastes three or four.
 	holdTimeouts = 30
 
 	// On a full link, the requests that succeed take nearly as long as those that time out. A response
@@ -17,6 +17,12 @@ const (
 	// A response that is spareFactor times as fast as the timeout raises a held limit. The factor is large,
 	// because the last requests of a window have the link to themselves.
 	spareFactor = 30
+
+	// These shares of the bytes may time out without a reduction. Only a collapse starts a limit, since
+	// half of them time out at any concurrency if one of two servers hangs. After that, the link is the
+	// likely cause.
+	wasteWithoutLimit = 0.75
+	wasteWithLimit    = 0.05
 
 	// maxLimit is the most requests of one queue. A limit that grows beyond it is removed.
 	maxLimit = 256
@@ -41,10 +47,11 @@ func (r request) isFaster(other request, factor float64) bool {
 type limit struct {
 	requests  int // 0: any number
 	reducedAt time.Time
-	heldUntil time.Time
+	heldUntil time.Time // zero until the limit is halved
 
 	lastTimeout  request
 	lastResponse request
+	recent       tally
 }
 
 func (l *limit) isReached(active int) bool { return l.requests > 0 && active >= l.requests }
@@ -57,19 +64,31 @@ func (l *limit) recordTimeout(r request, active int) {
 	}
 
 	l.lastTimeout = r
-	hasResponse := l.lastResponse.end.After(r.start)
+	l.recent.advance(r.end, r.duration())
+	l.recent.timedOut += float64(r.bytes)
 
+	hasResponse := l.lastResponse.end.After(r.start)
 	switch {
 	case hasResponse && l.lastResponse.isFaster(r, healthyFactor):
 		// One tenant or server hangs, and fewer requests would only deliver less.
 	case !hasResponse && active == 1:
-		l.heldUntil = time.Time{} // an outage, which must not slow down the catch-up after it
+		l.remove() // the request had the link to itself, so no limit helps
+	case l.recent.wastesLessThan(l.toleratedWaste()):
+		// A slow receiver exceeds the timeout now and then, at any concurrency.
 	case l.requests == 0:
 		l.requests = 1
 		l.reducedAt = r.end
 	default:
-		l.requests = max(1, min(l.requests, active)/2)
-		l.reducedAt = r.end
+		l.halve(r, active)
+	}
+}
+
+func (l *limit) halve(r request, active int) {
+	l.requests = max(1, min(l.requests, active)/2)
+	l.reducedAt = r.end
+
+	// A hold is not extended. Otherwise timeouts with another cause would keep the limit low for good.
+	if l.heldUntil.IsZero() {
 		l.heldUntil = r.end.Add(holdTimeouts * r.duration())
 	}
 }
@@ -77,15 +96,32 @@ func (l *limit) recordTimeout(r request, active int) {
 // recordResponse records a request that the receiver has processed.
 func (l *limit) recordResponse(r request) {
 	l.lastResponse = r
+	l.recent.advance(r.end, max(r.duration(), l.lastTimeout.duration()))
+	l.recent.processed += float64(r.bytes)
 
-	isHeld := r.end.Before(l.heldUntil) && !r.isFaster(l.lastTimeout, spareFactor)
-	if l.requests == 0 || isHeld {
+	if l.requests == 0 {
 		return
 	}
 
-	l.requests++
-	if l.requests > maxLimit {
-		l.requests = 0
-		l.heldUntil = time.Time{}
+	isHeld := !l.heldUntil.IsZero()
+	if !isHeld || r.isFaster(l.lastTimeout, spareFactor) {
+		l.requests++
 	}
+
+	hasExpired := isHeld && r.end.After(l.heldUntil)
+	if hasExpired || l.requests > maxLimit {
+		l.remove()
+	}
+}
+
+func (l *limit) toleratedWaste() float64 {
+	if l.requests == 0 {
+		return wasteWithoutLimit
+	}
+	return wasteWithLimit
+}
+
+func (l *limit) remove() {
+	l.requests = 0
+	l.heldUntil = time.Time{}
 }

@@ -48,11 +48,17 @@ func TestLimitFollowsTheResults(t *testing.T) {
 		f("responses while the limit is held", 8, time.Second, Processed, 8)
 		f("quick responses", 2, time.Millisecond, Processed, 10)
 
+		time.Sleep(holdTimeouts / 2 * timeout)
+		f("timeouts during the hold", 10, timeout, TimedOut, 5)
+
+		time.Sleep(holdTimeouts / 2 * timeout)
+		f("slow responses after the hold", 10, 8*time.Second, Processed, 0)
+		f("as many timeouts", 10, timeout, TimedOut, 0)
 		time.Sleep(holdTimeouts * timeout)
-		f("responses after the hold", 2, time.Second, Processed, 12)
 
 		f("the start of an outage", 2, timeout, TimedOut, 1)
-		f("its next timeout", 1, timeout, TimedOut, 1)
+		f("a timeout at the lowest limit", 1, timeout, TimedOut, 0)
+		f("its next timeouts", 2, timeout, TimedOut, 1)
 		f("its end", 3, time.Second, Processed, 4)
 		f("many responses", maxLimit, time.Second, Processed, 0)
 	})
@@ -87,8 +93,8 @@ func TestFlowThatHangsDoesNotBlockAnother(t *testing.T) {
 		idle := l.NewFlow()
 		healthy := l.NewFlow()
 
-		sendTogether(hanging, 2, timeout, TimedOut)
 		sendTogether(idle, 1, timeout, TimedOut)
+		sendTogether(hanging, 2, timeout, TimedOut)
 
 		f := func(flow *Flow, class Class, want error) {
 			t.Helper()
