@@ -32,7 +32,10 @@ SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-d
 SEEDS  = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 60m
 
 seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtual time
-	@$(SEEDS) ./internal/testkit/sim
+	@$(SEEDS) ./internal/testkit/sim -skip ATenthOfAThousand
+
+large-rollout: .cache/ci ## a rollout among 1,000 simulated nodes; needs 7 GiB
+	@$(SEEDS) ./internal/testkit/sim -run ATenthOfAThousand
 
 seeds-data: .cache/ci ## more seeds and larger sizes for the other packages
 	@$(SEEDS) $(filter-out ./internal/testkit/sim,$(SEEDED))

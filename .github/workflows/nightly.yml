@@ -23,6 +23,7 @@ jobs:
           - lint-heavy
           - race-rest
           - seeds-cluster
+          - large-rollout
           - seeds-data
           - cortex
           - otelcol

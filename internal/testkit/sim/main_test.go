@@ -51,7 +51,7 @@ func parseSeedOptions(count, seed string) (o seedOptions, err error) {
 // A budget is the number of seeds of one property test.
 type budget struct {
 	seeds   int // without SIM_N; a tenth of them with -short
-	divisor int // of SIM_N; above 1 for expensive tests, so that SIM_N=2000 takes under 30 CPU minutes in all
+	divisor int // of SIM_N; above 1 for expensive tests, so that SIM_N=2000 takes less than an hour in all
 }
 
 // listSeeds returns the seeds of a test: 1 to n, then the regression seeds above n.
