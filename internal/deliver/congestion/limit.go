@@ -20,7 +20,7 @@ const (
 
 	// These shares of the bytes may time out without a reduction. Only a collapse starts a limit, since
 	// half of them time out at any concurrency if one of two servers hangs. After that, the link is the
-	// likely cause.
+	// likely cause, and the share is small because a request that times out may arrive twice.
 	wasteWithoutLimit = 0.75
 	wasteWithLimit    = 0.05
 
@@ -72,7 +72,7 @@ func (l *limit) recordTimeout(r request, active int) {
 	case hasResponse && l.lastResponse.isFaster(r, healthyFactor):
 		// One tenant or server hangs, and fewer requests would only deliver less.
 	case !hasResponse && active == 1:
-		l.remove() // the request had the link to itself, so no limit helps
+		l.remove() // no other request is in progress, so a lower concurrency cannot help
 	case l.recent.wastesLessThan(l.toleratedWaste()):
 		// A slow receiver exceeds the timeout now and then, at any concurrency.
 	case l.requests == 0:
