@@ -90,6 +90,10 @@ var (
 
 // listVariableNames returns the words with a placeholder that may be metric names in an invalid query.
 func listVariableNames(marked string) (names []string) {
+	if !hasVariable(marked) {
+		return nil
+	}
+
 	marked = stringOrComment.ReplaceAllString(marked, " ")
 	marked = labelList.ReplaceAllString(marked, " ")
 	tokens := wordOrSymbol.FindAllString("("+marked+")", -1)
