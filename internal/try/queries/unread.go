@@ -91,7 +91,7 @@ var (
 // listVariableNames returns the words with a placeholder that may be metric names in an invalid query.
 func listVariableNames(marked string) (names []string) {
 	if !hasVariable(marked) {
-		return nil
+		return nil // avoids a regexp match for each token of a long query
 	}
 
 	marked = stringOrComment.ReplaceAllString(marked, " ")
