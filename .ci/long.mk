@@ -56,7 +56,7 @@ otelcol: .cache/ci build .cache/otelcol-contrib .cache/otelcol-loki ## the same 
 # These tests need the older releases.
 WITH_RELEASES = Upgrade|Rollback|Released|FirstVersion|UnreachableTargets
 
-old-releases: .cache/ci programs .cache/divvy-0358601 .cache/divvy-c98868d .cache/divvy-a1fd3128 ## upgrades from all releases, and rollbacks
+old-releases: .cache/ci programs .cache/divvy-0358601 .cache/divvy-c98868d .cache/divvy-a1fd3128 .cache/divvy-c0057338 ## upgrades from all releases, and rollbacks
 	@$(LONG_E2E) -run '($(WITH_RELEASES)).*Slot' -at-once 7
 	@$(LONG_E2E) -run '$(WITH_RELEASES)' -skip Slot -at-once 8
 

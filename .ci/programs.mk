@@ -2,7 +2,7 @@
 
 KUBESERVER = e2e/kubeserver/.cache
 
-LATEST_RELEASE = c0057338
+LATEST_RELEASE = 0af2c69e
 
 .PHONY: programs kubeserver
 

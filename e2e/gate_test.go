@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
@@ -97,7 +99,8 @@ type faultyFleet struct {
 	api *kubefake.Server
 }
 
-func startFaultyFleet(t *testing.T) *faultyFleet {
+// startFaultyFleet runs program, or the binary under test if that is empty.
+func startFaultyFleet(t *testing.T, program string) *faultyFleet {
 	c := &faultyFleet{cluster: newCluster(t, 3), api: kubefake.Start(t)}
 	server := c.serve(c.host+":4418", http.HandlerFunc(serveShop))
 	t.Cleanup(func() { server.Close() })
@@ -111,6 +114,7 @@ func startFaultyFleet(t *testing.T) *faultyFleet {
 
 	for i, name := range nameNodes(3) {
 		d := c.node(name)
+		d.program = program
 		otlp := fmt.Sprintf("%s:%d", c.host, 5000+i)
 		d.env = append(d.env, "LOGS="+d.dir, "OTLP="+otlp)
 		d.configure(c.formatConfig(nil))
@@ -209,8 +213,10 @@ func (c *faultyFleet) saveBaseline() string {
 	c.wait(25 * time.Second)
 	a.checkFleetOutput(1, "status", `2 of 20 targets down`, `otlp.in rejected .*401`, `^note: .*checkout`, `node b died`)
 
-	text, _ := a.runFleet("status", "--json")
-	if err := os.WriteFile(a.path("before.json"), []byte(text), 0o644); err != nil {
+	status := exec.Command(cmp.Or(a.program, *binary), "fleet", "status", "--json")
+	status.Env = append(status.Environ(), "DIVVY_ADDR="+a.addr)
+	text, _ := status.Output() // it exits with 1, as above
+	if err := os.WriteFile(a.path("before.json"), text, 0o644); err != nil {
 		c.t.Fatal(err)
 	}
 	return " --baseline=" + a.path("before.json") + " --expect-config=" + a.path("config.alloy")
@@ -239,7 +245,7 @@ func TestGateJudgesChangesInAFaultyFleet(t *testing.T) {
 	for _, method := range long.Pick([]string{"restart"}, []string{"restart", "reload"}) {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
-			c := startFaultyFleet(t)
+			c := startFaultyFleet(t, "")
 			flags := c.saveBaseline()
 
 			for i := range long.Pick(1, len(harmfulChanges)) {
@@ -248,4 +254,18 @@ func TestGateJudgesChangesInAFaultyFleet(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The faults in a release's baseline stay known after an upgrade, and its rates still reveal a loss.
+func TestReleasedBaselineJudgesAnUpgrade(t *testing.T) {
+	forEachRelease(t, release050, func(t *testing.T, old release) {
+		c := startFaultyFleet(t, old.program)
+		flags := c.saveBaseline()
+
+		for _, name := range gateNodes {
+			c.node(name).program = ""
+		}
+		c.checkChange(gateChange{name: "upgrade"}, true, flags)
+		c.checkChange(harmfulChanges[0], false, flags)
+	})
 }

@@ -44,8 +44,16 @@ func TestReleasedStorageKeepsAggregation(t *testing.T) {
 		// The counters start at zero, because 0.4.0 counts a part of any other first value as an increase.
 		run(old.program, 0, 0)
 		run("", 7, 7)
-		run(old.program, 12, 5)
-		run("", 13, 1) // the run that had 7 must not continue
+
+		if old.commit == release040 {
+			run(old.program, 12, 5)
+			run("", 13, 1) // the run that had 7 must not continue
+			return
+		}
+
+		// Later releases continue the run, in both directions.
+		run(old.program, 12, 12)
+		run("", 13, 13)
 	})
 }
 

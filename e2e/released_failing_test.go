@@ -15,10 +15,10 @@ var (
 	retriedItems = slices.Concat(listItems(throttledTenants, "orders", 2), listItems(throttledTenants, "loans", 3))
 )
 
-// failingCases has side queues with markers, and retry queues with the items of several tenants.
+// failingCases has side queues with markers, queues of series, and retry queues with several tenants.
 var failingCases = []storageCase{
 	{
-		name: "remote-write-side-queues", since: release040, static: true,
+		name: "remote-write-side-queues", since: release040, until: release040, static: true,
 		write: func(s *storageFixture) {
 			sampleSignal.writeSideQueues(s, "*.out/v1.apart", "*.out/v2.apart", "*.out/tenants.v1/v1.apart", "*.out/tenants.v1/v2.apart")
 		},
@@ -27,21 +27,37 @@ var failingCases = []storageCase{
 		want:    sampleSignal.describe(oldStuckItems, newStuckItems),
 	},
 	{
-		name: "loki-side-queue", since: release040, static: true,
+		name: "loki-side-queue", since: release040, until: release040, static: true,
 		write:   func(s *storageFixture) { lineSignal.writeSideQueues(s, "*.out/main.apart") },
 		prepare: lineSignal.configure,
 		sendNew: lineSignal.pushLater(newStuckItems),
 		want:    lineSignal.describe(oldStuckItems, newStuckItems),
 	},
 	{
-		name: "loki-retried-tenants", since: release040, static: true,
+		name: "remote-write-series-queues", since: release050, static: true, rollback: true,
+		write: func(s *storageFixture) {
+			sampleSignal.writeSeriesQueues(s, "*.out/v1", "*.out/v2", "*.out/tenants.v1/v1", "*.out/tenants.v1/v2")
+		},
+		prepare: sampleSignal.configure,
+		sendNew: sampleSignal.pushLater(newStuckItems),
+		want:    sampleSignal.describe(oldStuckItems, newStuckItems),
+	},
+	{
+		name: "loki-series-queues", since: release050, static: true, rollback: true,
+		write:   func(s *storageFixture) { lineSignal.writeSeriesQueues(s, "*.out/main") },
+		prepare: lineSignal.configure,
+		sendNew: lineSignal.pushLater(newStuckItems),
+		want:    lineSignal.describe(oldStuckItems, newStuckItems),
+	},
+	{
+		name: "loki-retried-tenants", since: release040, until: release040, static: true,
 		write:    func(s *storageFixture) { lineSignal.writeRetriedTenants(s, lineSignal) },
 		backlogs: []string{"*.out/main.tenants/main*retry*"},
 		prepare:  lineSignal.configure,
 		want:     lineSignal.describe(retriedItems),
 	},
 	{
-		name: "otlp-retried-tenants", since: release040, static: true,
+		name: "otlp-retried-tenants", since: release040, until: release040, static: true,
 		write:    func(s *storageFixture) { otlpSignal.writeRetriedTenants(s, pointSignal) },
 		backlogs: []string{"*.out/*.tenants/traces-*retry*", "*.out/*.tenants/metrics-*retry*", "*.out/*.tenants/logs-*retry*"},
 		prepare:  otlpSignal.configure,
@@ -76,6 +92,24 @@ func (g storedSignal) writeSideQueues(s *storageFixture, patterns ...string) {
 			s.t.Fatalf("the release has left no marker in %s", pattern)
 		}
 	}
+}
+
+// writeSeriesQueues leaves oldStuckItems in queues of series, beside each of the main queues.
+func (g storedSignal) writeSeriesQueues(s *storageFixture, mainQueues ...string) {
+	g.configure(s)
+	s.backend.setFault(failOn("stuck"))
+	s.start()
+	g.deliver(s, listItems(healthyTenants, "orders", 1)...)
+
+	for _, second := range []int{2, 3} {
+		g.push(s, listItems(healthyTenants, "stuck", second)...)
+		g.deliver(s, listItems(healthyTenants, "orders", second)...)
+	}
+
+	for _, pattern := range mainQueues {
+		s.waitForRecord(pattern+".tenants/*series*/*.log", "stuck")
+	}
+	s.stop()
 }
 
 // writeRetriedTenants leaves retriedItems in retry queues, because other tenants have used up the

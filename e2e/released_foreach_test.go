@@ -9,7 +9,8 @@ import (
 )
 
 // foreachCases has the storage of components in a foreach over objects without an id. 0.4.0 names
-// their directories by position: foreach_0_1, foreach_0_2 and so on.
+// their directories by position: foreach_0_1, foreach_0_2 and so on. Later releases name them by a
+// hash, and keep the positions as links.
 var foreachCases = []storageCase{
 	newForeachCase("foreach-loki-logins", "main", lineSignal.withOutput("endpoint {", customerEndpoint)),
 	newForeachCase("foreach-remote-write-logins", "tenants.v1/v1", sampleSignal.withOutput("endpoint {", customerEndpoint)),

@@ -13,7 +13,7 @@ var peerCases = []storageCase{
 	{
 		name: "remote-write-guest-tenants", since: release040, static: true, rollback: true,
 		write:    sampleSignal.writeGuestTenants,
-		backlogs: []string{"*.out/v1-from-*", "*.out/tenants.v1/v1-from-[^T]*", "*.out/tenants.v1/v2-from-T*"},
+		backlogs: []string{"*.out/v1-from-*", "*.out/tenants.v1/v1-from-*", "*.out/tenants.v1/v2-from-T*"},
 		prepare:  sampleSignal.configure,
 		want:     sampleSignal.describe(oldItems),
 	},
@@ -54,7 +54,7 @@ func (g storedSignal) writeGuestTenants(s *storageFixture) {
 }
 
 var peersFiles = []string{
-	"*.out/v1/peers.v1", "*.out/v2/peers.v1", "*.out/tenants.v1/v1/peers.v1", "*.out/tenants.v1/v2/peers.v1",
+	"*.out/v1/peers.v1", "*.out/v2/peers.v1", "*.out/tenants.v1/v1.tenants/*/peers.v1", "*.out/tenants.v1/v2.tenants/*/peers.v1",
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/model/histogram"
@@ -45,7 +46,7 @@ var queueCases = []storageCase{
 		},
 	},
 	{
-		name: "loki-quarantine", static: true,
+		name: "loki-quarantine", until: release040, static: true,
 		write:   writeLokiQuarantine,
 		files:   []string{"loki.write.out/main.apart/*.log"},
 		prepare: useConfig(lokiAPIConfig + lokiWriteConfig("out")),
@@ -102,7 +103,7 @@ var queueCases = []storageCase{
 		},
 	},
 	{
-		name: "remote-write-quarantine", static: true,
+		name: "remote-write-quarantine", until: release040, static: true,
 		write:   writeRemoteWriteQuarantine,
 		files:   []string{"prometheus.remote_write.out/v1.apart/*.log", "prometheus.remote_write.out/v2.apart/*.log"},
 		prepare: useConfig(remoteWriteQueueConfig),
@@ -114,7 +115,7 @@ var queueCases = []storageCase{
 	{
 		name: "pyroscope-queue", static: true,
 		write:   writePyroscopeQueues,
-		files:   []string{"pyroscope.write.out/main/cursor", "pyroscope.write.out/main.apart/*.log"},
+		files:   []string{"pyroscope.write.out/main/cursor", "pyroscope.write.out/main.tenants/*/*.log"},
 		prepare: useConfig(pyroscopeQueueConfig),
 		want: deliveries{
 			`{__name__="process_cpu", app_name="process_cpu", service_name="stuck"}`: {"id=p2 type=application/proto profile 2"},
@@ -410,13 +411,13 @@ func (s *storageFixture) pushProfile(service string, n int) {
 
 // writePyroscopeQueues leaves a quarantined profile, and profiles of both APIs in the main queue.
 func writePyroscopeQueues(s *storageFixture) {
-	s.configure(pyroscopeQueueConfig)
+	s.configure(strings.Replace(pyroscopeQueueConfig, "endpoint {", "endpoint {\n    max_backoff_retries = 0", 1))
 	s.start()
-	s.backend.setFault(failOn("stuck"))
-	s.pushProfile("shop", 1)
-	s.waitForItems(1)
+	s.backend.setFault(failOn("profile 2"))
 	s.pushProfile("stuck", 2)
-	s.waitForRecord("pyroscope.write.out/main.apart/*.log", "stuck")
+	s.pushProfile("stuck", 1)
+	s.waitForItems(1)
+	s.waitForRecord("pyroscope.write.out/main.tenants/*/*.log", "stuck")
 	s.backend.setFault(rejectAll)
 	s.pushProfile("shop", 3)
 	s.pushProfile("shop", 4)

@@ -25,7 +25,7 @@ import (
 var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")
 
 // storageReleases lists the releases whose data for storageCases is in testdata.
-var storageReleases = []string{release020, release030, release040}
+var storageReleases = []string{release020, release030, release040, release050}
 
 // storageTimeout bounds each wait of a storageCase.
 const storageTimeout = 30 * time.Second
@@ -35,6 +35,7 @@ const storageTimeout = 30 * time.Second
 type storageCase struct {
 	name  string
 	since string // the first release with this format; empty: release020
+	until string // the last release that writes it; empty: latestRelease
 
 	static   bool // the data is in testdata
 	upgrade  bool // the release writes the data during the test
@@ -45,7 +46,8 @@ type storageCase struct {
 	write func(*storageFixture)
 
 	// files has patterns of the files that a release must have written. They prove that
-	// write has produced the format that the case is about.
+	// write has produced the format that the case is about. For a case that is only static, write
+	// and these patterns are those of its last release.
 	files []string
 
 	// backlogs has patterns of the queues in which a release must have left undelivered records.
@@ -60,6 +62,12 @@ type storageCase struct {
 
 	// want is everything that the second program must deliver, after the items in acceptedFile.
 	want deliveries
+}
+
+// appliesTo reports whether a release writes the format of c.
+func (c storageCase) appliesTo(release string) bool {
+	isReplaced := c.until != "" && !isAtLeast(c.until, release)
+	return isAtLeast(release, c.since) && !isReplaced
 }
 
 // storageCases returns the cases of all formats.
@@ -78,7 +86,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 	}
 	for _, commit := range commits {
 		for _, c := range storageCases() {
-			if !c.static || !isAtLeast(commit, c.since) {
+			if !c.static || !c.appliesTo(commit) {
 				continue
 			}
 			t.Run(commit+"/"+c.name, func(t *testing.T) {
@@ -100,7 +108,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 	forEachRelease(t, release020, func(t *testing.T, old release) {
 		for _, c := range storageCases() {
-			if !c.upgrade || !isAtLeast(old.commit, c.since) {
+			if !c.upgrade || !c.appliesTo(old.commit) {
 				continue
 			}
 			t.Run(c.name, func(t *testing.T) {
@@ -120,7 +128,7 @@ func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 func TestReleasedStorageSurvivesRollback(t *testing.T) {
 	forEachRelease(t, release020, func(t *testing.T, old release) {
 		for _, c := range storageCases() {
-			if !c.rollback || !isAtLeast(old.commit, c.since) {
+			if !c.rollback || !c.appliesTo(old.commit) {
 				continue
 			}
 			t.Run(c.name, func(t *testing.T) {
@@ -148,12 +156,16 @@ func generateStorage(t *testing.T, c storageCase, program, archive string) {
 		if err != nil || e.IsDir() || strings.HasSuffix(name, "lock") || strings.Contains(name, ".before/") {
 			return err
 		}
-		data, err := fs.ReadFile(storage, name)
+
+		data, err := readFileOrLink(storage, name)
 		s.must(err)
 		if bytes.Contains(data, []byte(s.dir)) {
 			t.Fatalf("%s contains the temporary path %s", name, s.dir)
 		}
-		file, err := w.Create(name)
+
+		header := &zip.FileHeader{Name: name, Method: zip.Deflate}
+		header.SetMode(e.Type() | 0o644)
+		file, err := w.CreateHeader(header)
 		s.must(err)
 		_, err = file.Write(data)
 		return err
@@ -162,13 +174,33 @@ func generateStorage(t *testing.T, c storageCase, program, archive string) {
 	writeFileWithParents(t, archive, out.Bytes())
 }
 
+// readFileOrLink returns the content of a file, or the target of a symbolic link.
+func readFileOrLink(dir fs.FS, name string) ([]byte, error) {
+	if target, err := fs.ReadLink(dir, name); err == nil {
+		return []byte(target), nil
+	}
+	return fs.ReadFile(dir, name)
+}
+
 // unpackStorage extracts a zip archive into the storage path.
 func (s *storageFixture) unpackStorage(archive string) {
 	s.t.Helper()
 	r, err := zip.OpenReader(archive)
 	s.must(err)
 	defer r.Close()
-	s.must(os.CopyFS(s.storage, r))
+
+	for _, file := range r.File {
+		data, err := fs.ReadFile(r, file.Name)
+		s.must(err)
+
+		path := filepath.Join(s.storage, file.Name)
+		s.must(os.MkdirAll(filepath.Dir(path), 0o755))
+		if file.Mode().Type() == fs.ModeSymlink {
+			s.must(os.Symlink(string(data), path))
+		} else {
+			s.must(os.WriteFile(path, data, 0o644))
+		}
+	}
 }
 
 // writeFileWithParents writes a file and creates its directory.

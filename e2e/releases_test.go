@@ -13,12 +13,13 @@ const (
 	release020 = "c98868d"
 	release030 = "a1fd3128"
 	release040 = "c0057338"
+	release050 = "0af2c69e"
 
-	latestRelease = release040
+	latestRelease = release050
 )
 
 // releases lists the released builds, oldest first.
-var releases = []string{release010, release020, release030, release040}
+var releases = []string{release010, release020, release030, release040, release050}
 
 // isAtLeast reports whether a release is not older than oldest. An empty oldest allows all.
 func isAtLeast(release, oldest string) bool {
