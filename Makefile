@@ -87,18 +87,21 @@ EXTENSION = $(if $(shell command -v npm),editors/vscode)
 # All packaged files get the time of the commit, so that packages are reproducible.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy -repository '$(REPOSITORY)'
 
+# Each platform adds over 3 GB to the build cache. CLEAR_CACHE=1 empties it after each.
 release: build ## packages, archives, the image, the chart and the extension for VS Code in dist; see docs/install.md
 	@./.ci/version $$(git tag --points-at HEAD 'v[0-9]*' 2>/dev/null) >/dev/null
 	$(if $(EXTENSION),cd $(EXTENSION) && npm ci --ignore-scripts --no-audit --no-fund,@echo "npm is missing; the extension for VS Code is left out")
 	@mkdir -p $(PACKAGING)
 	@cp divvy $(PACKAGING)/divvy-$$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH) # Go need not link it again
 	@for platform in $(RELEASED); do \
+	  export GOOS=$${platform%/*} GOARCH=$${platform#*/}; \
 	  echo "build for $$platform"; \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(BUILD) -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
-	done
-	@for platform in $(FULL); do \
-	  echo "build the full variant for $$platform"; \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(BUILD) -tags=mongodb,cloudwatch -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
+	  $(BUILD) -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-$$GOOS-$$GOARCH ./cmd/divvy || exit 1; \
+	  if [[ " $(FULL) " == *" $$platform "* ]]; then \
+	    echo "build the full variant for $$platform"; \
+	    $(BUILD) -tags=mongodb,cloudwatch -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$$GOOS-$$GOARCH ./cmd/divvy || exit 1; \
+	  fi; \
+	  $(if $(CLEAR_CACHE),$(GO) clean -cache || exit 1;) \
 	done
 	rm -rf $(DIST)
 	$(PACK) -out '$(abspath $(DIST))' $(if $(EXTENSION),-extension ../$(EXTENSION)) \

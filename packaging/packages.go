@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
 	_ "github.com/goreleaser/nfpm/v2/deb"
@@ -31,7 +32,10 @@ func (r *Release) writePackage(b Binary, format string) error {
 	if err != nil {
 		return err
 	}
-	out, err := os.Create(filepath.Join(r.Out, packager.ConventionalFileName(info)))
+
+	// GitHub would rename a file with the tilde of a release candidate, which SHA256SUMS then lacks.
+	name := strings.ReplaceAll(packager.ConventionalFileName(info), "~", "-")
+	out, err := os.Create(filepath.Join(r.Out, name))
 	if err != nil {
 		return err
 	}

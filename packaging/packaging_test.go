@@ -41,6 +41,10 @@ func TestPackingTwiceGivesTheSameBytes(t *testing.T) {
 	}
 	var kinds []string
 	for _, f := range files {
+		if strings.Contains(f.Name(), "~") {
+			t.Errorf("GitHub would rename %s", f.Name())
+		}
+
 		kinds = append(kinds, filepath.Ext(f.Name()))
 		a, errA := os.ReadFile(filepath.Join(first, f.Name()))
 		b, errB := os.ReadFile(filepath.Join(second, f.Name()))

@@ -3,6 +3,7 @@ name: Release
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+  workflow_dispatch: # a dry run, which publishes nothing
 
 permissions:
   contents: read
@@ -20,6 +21,7 @@ jobs:
           fetch-depth: 0 # Go records the tag as the version of the module.
           persist-credentials: false
       - name: Compare the tag with the changelog
+        if: github.ref_type == 'tag'
         run: .ci/version "$GITHUB_REF_NAME"
       - uses: actions/setup-go@v6
         with:
@@ -27,7 +29,10 @@ jobs:
           check-latest: true
           cache: false # A release must not contain files that another workflow has cached.
       # The runner has npm, which installs the dependencies of the extension for VS Code.
-      - run: make release REPOSITORY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/divvy"
+      # Its 14 GB of disk do not hold the build caches of all platforms.
+      - run: make release CLEAR_CACHE=1 REPOSITORY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/divvy"
+      - run: sha256sum --check SHA256SUMS
+        working-directory: dist
       - uses: actions/upload-artifact@v6
         with:
           name: dist
@@ -37,6 +42,7 @@ jobs:
 
   # The only job with write access runs no code from the repository.
   publish:
+    if: github.event_name == 'push'
     needs: [test, build]
     runs-on: ubuntu-latest
     timeout-minutes: 30
