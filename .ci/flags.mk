@@ -2,24 +2,26 @@
 # same ones, through GOFLAGS.
 
 # Generated clients of clouds and of Kubernetes are a third of the source code, and their speed does
-# not matter. Without inlining they compile a third faster.
-NO_INLINING = \
-  github.com/Azure/azure-sdk-for-go/sdk/resourcemanager github.com/aws/aws-sdk-go-v2/service \
-  google.golang.org/api github.com/digitalocean github.com/envoyproxy github.com/gophercloud \
-  github.com/hetznercloud github.com/ionos-cloud github.com/linode github.com/scaleway \
-  github.com/tencentcloud github.com/go-git \
-  github.com/prometheus-operator/prometheus-operator/pkg/client \
-  $(addprefix k8s.io/client-go/,applyconfigurations informers kubernetes listers)
+# not matter. Without inlining they compile a third faster. The go command parses each pattern again
+# for every dependency of every test, so only the largest clients gain more than their pattern costs.
+NO_INLINING = github.com/Azure/azure-sdk-for-go/sdk/resourcemanager github.com/aws/aws-sdk-go-v2/service \
+  k8s.io/client-go/informers
 
 # -trimpath keeps this machine's paths out of the binary, and lets checkouts share the cache.
 # Debug information costs a fifth of the time, and the linker would drop it anyway.
 BUILD_FLAGS = -trimpath -gcflags=all=-dwarf=false $(NO_INLINING:%='-gcflags=%/...=-dwarf=false -l')
 
+MACHINE   := $(shell ./.ci/jobs)
+CORES     := $(word 1,$(MACHINE))
+JOBS      := $(word 2,$(MACHINE))
+JOB_MIB   := $(word 3,$(MACHINE))
+COMPILERS := $(shell echo $$(($(CORES) < $(JOBS) ? $(CORES) : $(JOBS))))
+
 # With few cores, one compiler for each core needs less time than compilers with several threads.
-FEW_CORES := $(filter 1 2 3 4,$(shell nproc 2>/dev/null))
+ONE_THREAD := $(filter 1/1 2/2 3/3 4/4,$(COMPILERS)/$(CORES))
 
 # Compilers and linters are faster when they collect garbage less often. Tests must not inherit that.
-TOOL_FLAGS = '-toolexec=env GOGC=800 GOMEMLIMIT=3GiB$(if $(FEW_CORES), GOMAXPROCS=1)' $(FEW_CORES:%=-p=%)
+TOOL_FLAGS = '-toolexec=env GOGC=800 GOMEMLIMIT=$(JOB_MIB)MiB$(if $(ONE_THREAD), GOMAXPROCS=1)' -p=$(COMPILERS)
 LINTER_ENV = GOGC=400 GOMEMLIMIT=5GiB
 
 USER_FLAGS := $(shell $(GO) env GOFLAGS)

@@ -44,7 +44,7 @@ WAITING = ./fleet/member ./cmd/divvy
 REMAINING = .cache/remaining-tests
 
 unit: .cache/ci ## the short tests of all packages
-	@$(TEST) -save-remaining $(REMAINING) -- -short -p 4 $(WAITING) $(PACKAGES)
+	@$(TEST) -save-remaining $(REMAINING) -- -short -p $(JOBS) $(WAITING) $(PACKAGES)
 
 promises: .cache/ci build $(DEMO_PROGRAM) ## tests of the binary for the promises of the README
 	@$(E2E) -run '$(PROMISED)' -at-once 8
@@ -68,7 +68,7 @@ api: .cache/ci ## the exported Go API against the released builds
 	./.ci/api
 
 unit-rest: .cache/ci kubeserver ## the tests that make unit has skipped or shortened
-	@$(TEST) -remaining $(REMAINING) -- -p 4
+	@$(TEST) -remaining $(REMAINING) -- -p $(JOBS)
 
 race: .cache/ci ## short tests under the race detector, for the packages in .ci/race or in RACED=
 	@$(RACE) -p 3 -skip '$(LARGE)' $(RACED)
