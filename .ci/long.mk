@@ -6,8 +6,8 @@ typecheck: ## other platforms and build tags
 	$(GO) build -o .cache/typecheck ./internal/dev/ci/cmd/typecheck
 	.cache/typecheck -tests -tags mongodb,cloudwatch
 	for platform in $(filter-out linux/amd64,$(RELEASED)); do \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tags mongodb,cloudwatch && \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck || exit 1; \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tests -tags mongodb,cloudwatch && \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tests || exit 1; \
 	done
 
 tagged: .cache/ci .cache/mongodb ## the tests of the exporters of the full variant; needs micromamba
@@ -56,7 +56,7 @@ otelcol: .cache/ci build .cache/otelcol-contrib .cache/otelcol-loki ## the same 
 # These tests need the older releases.
 WITH_RELEASES = Upgrade|Rollback|Released|FirstVersion|UnreachableTargets
 
-old-releases: .cache/ci programs .cache/divvy-0358601 .cache/divvy-c98868d .cache/divvy-a1fd3128 .cache/divvy-c0057338 ## upgrades from all releases, and rollbacks
+old-releases: .cache/ci programs $(RELEASES:%=.cache/divvy-%) ## upgrades from all releases, and rollbacks
 	@$(LONG_E2E) -run '($(WITH_RELEASES)).*Slot' -at-once 7
 	@$(LONG_E2E) -run '$(WITH_RELEASES)' -skip Slot -at-once 8
 

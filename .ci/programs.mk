@@ -2,12 +2,13 @@
 
 KUBESERVER = e2e/kubeserver/.cache
 
-LATEST_RELEASE = 0af2c69e
+RELEASES       = 0358601 c98868d a1fd3128 c0057338 0af2c69e
+LATEST_RELEASE = $(lastword $(RELEASES))
 
 .PHONY: programs kubeserver
 
 # The compilers run here, before any test measures time.
-programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs ckit profiled divvy-$(LATEST_RELEASE)) ## divvy, and the programs that tests run beside it
+programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs ckit profiled rebuilt-$(LATEST_RELEASE)) ## divvy, and the programs that tests run beside it
 
 kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
 
@@ -77,3 +78,7 @@ $(CURDIR)/.cache/helm/bin/helm:
 # A released build, from the history. It shares the compiled dependencies that have not changed.
 .cache/divvy-%:
 	source=$$(./.ci/source $*) && cd "$$source" && $(BUILD_TARGET) -buildvcs=false ./cmd/divvy
+
+# The latest release with the current dependencies, for make ci.
+.cache/rebuilt-$(LATEST_RELEASE): go.mod .ci/release.patch
+	source=$$(./.ci/rebuilt-source $(LATEST_RELEASE)) && cd "$$source" && $(BUILD_TARGET) -buildvcs=false ./cmd/divvy

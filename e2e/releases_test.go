@@ -27,13 +27,13 @@ func isAtLeast(release, oldest string) bool {
 }
 
 // buildRelease returns the path of divvy as built from a released commit. Outside make long, it
-// skips the test for all releases but the latest.
+// skips the test for all releases but the latest, which it builds with the current dependencies.
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	if commit != latestRelease {
 		long.Require(t)
 	}
-	return buildProgram(t, ".cache/divvy-"+commit)
+	return buildProgram(t, long.Pick(".cache/rebuilt-", ".cache/divvy-")+commit)
 }
 
 // A release is a released build of divvy.

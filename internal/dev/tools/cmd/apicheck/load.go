@@ -9,6 +9,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -48,18 +49,35 @@ func (p *listedPackage) comparedPath() string {
 	return p.Module.Path + "/internal/" + p.Name
 }
 
-// loadModule type-checks the public packages of the module in dir.
-func loadModule(dir string) (*apidiff.Module, error) {
-	listed, err := listPackages(dir)
+// openLoader returns a loader for the module in dir. If current is not nil, it provides all
+// dependencies, so that those of an older version are neither downloaded nor checked.
+func openLoader(dir string, current *loader) (*loader, error) {
+	mode := "-deps"
+	if current != nil {
+		mode = "-find"
+	}
+	listed, err := listPackages(dir, mode)
 	if err != nil {
 		return nil, err
 	}
-	l := loader{fset: token.NewFileSet(), listed: map[string]*listedPackage{}, checked: map[string]*types.Package{"unsafe": types.Unsafe}}
+
+	l := &loader{
+		fset:    token.NewFileSet(),
+		listed:  map[string]*listedPackage{},
+		checked: map[string]*types.Package{"unsafe": types.Unsafe},
+		current: current,
+	}
 	for _, p := range listed {
 		l.listed[p.ImportPath] = p
 	}
+	return l, nil
+}
+
+// loadModule type-checks the public packages of the module.
+func (l *loader) loadModule() (*apidiff.Module, error) {
 	module := &apidiff.Module{}
-	for _, p := range listed {
+	for _, path := range slices.Sorted(maps.Keys(l.listed)) {
+		p := l.listed[path]
 		if p.DepOnly || !p.isPublic() {
 			continue
 		}
@@ -71,15 +89,15 @@ func loadModule(dir string) (*apidiff.Module, error) {
 		module.Packages = append(module.Packages, pkg)
 	}
 	if len(module.Packages) == 0 {
-		return nil, fmt.Errorf("find public packages in %s: there are none", dir)
+		return nil, errors.New("find public packages: there are none")
 	}
 	return module, nil
 }
 
-// listPackages lists the packages in dir and their dependencies. The platform
+// listPackages lists the packages in dir, with a flag of go list as the mode. The platform
 // is fixed, so that the result is the same on every machine.
-func listPackages(dir string) ([]*listedPackage, error) {
-	cmd := exec.Command("go", "list", "-deps", "-tags=", "-buildvcs=false", "-json=ImportPath,Name,Dir,GoFiles,ImportMap,DepOnly,Module", "./...")
+func listPackages(dir, mode string) ([]*listedPackage, error) {
+	cmd := exec.Command("go", "list", mode, "-tags=", "-buildvcs=false", "-json=ImportPath,Name,Dir,GoFiles,ImportMap,DepOnly,Module", "./...")
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED=0", "GOWORK=off")
 	var stderr bytes.Buffer
@@ -105,6 +123,7 @@ type loader struct {
 	fset    *token.FileSet
 	listed  map[string]*listedPackage
 	checked map[string]*types.Package
+	current *loader // nil, except for an older version
 }
 
 // importerFunc adapts a function to types.Importer.
@@ -118,6 +137,9 @@ func (l *loader) checkPackage(path string) (*types.Package, error) {
 		return pkg, nil
 	}
 	p := l.listed[path]
+	if p == nil && l.current != nil {
+		return l.current.checkPackage(path)
+	}
 	if p == nil {
 		return nil, errors.New("go list did not report this package")
 	}
@@ -134,9 +156,13 @@ func (l *loader) checkPackage(path string) (*types.Package, error) {
 		IgnoreFuncBodies: true,
 		Sizes:            types.SizesFor("gc", "amd64"),
 		Importer:         importerFunc(func(path string) (*types.Package, error) { return l.checkPackage(p.resolveImport(path)) }),
+		Error:            func(error) {}, // continue after an error
 	}
+
+	// An older version may use names that the current dependencies lack. They become invalid types,
+	// which are reported as changes if they are a part of its API.
 	pkg, err := config.Check(p.comparedPath(), l.fset, files, nil)
-	if err != nil {
+	if err != nil && l.current == nil {
 		return nil, err
 	}
 	l.checked[path] = pkg

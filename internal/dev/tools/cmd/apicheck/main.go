@@ -42,7 +42,11 @@ func main() {
 
 // checkAPI returns an error that lists every unexpected difference.
 func checkAPI(knownDir, newDir string, oldDirs []string) error {
-	newModule, err := loadModule(newDir)
+	current, err := openLoader(newDir, nil)
+	if err != nil {
+		return fmt.Errorf("load the current API: %w", err)
+	}
+	newModule, err := current.loadModule()
 	if err != nil {
 		return fmt.Errorf("load the current API: %w", err)
 	}
@@ -50,7 +54,11 @@ func checkAPI(knownDir, newDir string, oldDirs []string) error {
 	var problems []error
 	for i, oldDir := range oldDirs {
 		version := filepath.Base(oldDir)
-		oldModule, err := loadModule(oldDir)
+		old, err := openLoader(oldDir, current)
+		if err != nil {
+			return fmt.Errorf("load the API of %s: %w", version, err)
+		}
+		oldModule, err := old.loadModule()
 		if err != nil {
 			return fmt.Errorf("load the API of %s: %w", version, err)
 		}

@@ -103,6 +103,24 @@ func TestNamesOfTheLatestReleaseNeedNoList(t *testing.T) {
 	}
 }
 
+func TestAFormerDependencyMattersOnlyInTheAPI(t *testing.T) {
+	f := func(oldCode string, wantsError bool) {
+		t.Helper()
+		old, current := t.TempDir(), t.TempDir()
+		writeFiles(t, old, released)
+		writeFiles(t, old, files{"a/v.go": `package a; import "example.org/former"; ` + oldCode})
+		writeFiles(t, current, released)
+		writeFiles(t, current, files{"a/v.go": "package a; var V int"})
+
+		if err := checkAPI(current, current, []string{old}); (err != nil) != wantsError {
+			t.Errorf("%s: got the error %v", oldCode, err)
+		}
+	}
+
+	f("var V int; var v former.T", false)
+	f("var V former.T", true)
+}
+
 func TestUnreadableReleaseFails(t *testing.T) {
 	dir := t.TempDir()
 	writeFiles(t, dir, released)
