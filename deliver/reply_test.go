@@ -59,3 +59,17 @@ func TestAnswerHasItsFailureAsAValue(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestTimeoutsOfProxiesAreTimeouts(t *testing.T) {
+	f := func(status int, want bool) {
+		t.Helper()
+		if got := (Reply{Status: status}).Answer(Failed, Unnamed).TimedOut; got != want {
+			t.Errorf("TimedOut is %t for %d", got, status)
+		}
+	}
+
+	f(http.StatusRequestTimeout, true)
+	f(http.StatusGatewayTimeout, true)
+	f(http.StatusBadGateway, false)
+	f(http.StatusServiceUnavailable, false)
+}

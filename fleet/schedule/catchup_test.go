@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -467,4 +468,24 @@ func TestClockStepOfAPeerMissesNoSlots(t *testing.T) {
 	f(true, 30*time.Second, false)
 	f(true, 3*time.Second, true)   // a pause
 	f(false, 30*time.Second, true) // a crash
+}
+
+func TestARefutedDeathCancelsItsCatchUps(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
+		both := owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other"})
+		d.view.Set(both)
+		d.clock.Set(manyKeys(400, 5*time.Second))
+		d.collectDue(20 * time.Second)
+		isCaughtUp := func(x Due) bool { return x.CaughtUp }
+
+		d.view.Set(viewWithDeadPeer("other", d.now().Add(-8*time.Second)))
+		if dues, _ := d.collectDue(spread / 4); !slices.ContainsFunc(dues, isCaughtUp) {
+			t.Fatal("no slot of the dead node is caught up")
+		}
+
+		d.view.Set(both)
+		if dues, _ := d.collectDue(spread); slices.ContainsFunc(dues, isCaughtUp) {
+			t.Error("a slot of a living node is served again")
+		}
+	})
 }

@@ -131,3 +131,15 @@ func TestParseAcceptsOnlyAStatus(t *testing.T) {
 		}
 	}
 }
+
+func TestLossesOfAllNodesAreSummed(t *testing.T) {
+	const flow = `"flows": [{"component": "receive.in", "role": "source", "unit": "spans", "in": {"settled": 77}, "lost": %d}]`
+	withLoss := func(rate int) string { return strings.Replace(faulty, `"flows": []`, fmt.Sprintf(flow, rate), 1) }
+
+	if got := listNew(t, withLoss(9), withLoss(9)); got != "" {
+		t.Errorf("an unchanged loss is %q", got)
+	}
+	if got, want := listNew(t, withLoss(1), withLoss(9)), "lost fails receive.in"; got != want {
+		t.Errorf("a higher loss on the first node is %q, want %q", got, want)
+	}
+}

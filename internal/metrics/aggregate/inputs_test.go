@@ -44,3 +44,19 @@ func TestAnInputKeepsAnyNumberOfHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedInputsLeaveNoTexts(t *testing.T) {
+	table := newInputTable()
+	for n := range uint64(10) {
+		table.identity.Series = wire.Series{Group: wire.GroupID(1 + n), Source: n}
+		index := table.acquire()
+		table.natives[index] = &nativeInput{}
+		table.setNativeSeries(table.natives[index], wire.Series{Group: wire.GroupID(100 + n)})
+
+		table.remove(index)
+	}
+
+	if len(table.descriptors)+len(table.sources)+len(table.natives) > 0 {
+		t.Errorf("%d descriptors, %d sources and %d histograms are left", len(table.descriptors), len(table.sources), len(table.natives))
+	}
+}

@@ -19,6 +19,8 @@ func TestDataIsEqualOnlyIfEachSignalWasCompared(t *testing.T) {
 	f(Inconclusive, equal, Section{Jobs: []Job{{Undecided: 1}}})
 	f(Inconclusive, Section{Jobs: equal.Jobs, Error: "timeout"})
 	f(Different, Section{Error: "timeout"}, Section{Jobs: []Job{{Equal: 9}, {Changed: 1}}})
+	f(Different, Section{Jobs: []Job{{Equal: 9, Missing: 1}}})
+	f(Different, Section{Jobs: []Job{{Equal: 9, Additional: 1}}})
 
 	if got := (Report{Sections: []Section{equal}, Faults: []string{"discovery fails"}}).Judge(); got != Inconclusive {
 		t.Errorf("a trial with a fault is %s", got)
