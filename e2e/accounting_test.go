@@ -157,7 +157,7 @@ func TestEveryComponentBalancesItsItems(t *testing.T) {
 	t.Parallel()
 	const items = 40
 	fx, c := newFixture(t, testbed.FleetConfig{Targets: 1}), newAccountingConfig(t)
-	sink := fx.serve(fx.host+":4418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	sink := fx.serve(fx.host+":24418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/reject") {
 			http.Error(w, "invalid", http.StatusBadRequest)
 		}
@@ -198,7 +198,7 @@ func TestInvalidMessagesAreProblems(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	d, node := fx.newDivvy(), senders.Node{Host: fx.host, BasePort: 20_000}
-	d.configure(node.FormatConfig(fx.host + ":4418"))
+	d.configure(node.FormatConfig(fx.host + ":24418"))
 	d.args = append(d.args, "--stability.level=experimental")
 	d.start()
 	countFailed := func() (sum int64) {
@@ -234,13 +234,13 @@ func TestFailedHandshakesAreProblems(t *testing.T) {
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	d := fx.newDivvy()
 	d.configure(strings.NewReplacer("; ", "\n", "HOST", fx.host, "TLS", block, "OUTPUT", "output { logs = [otelcol.exporter.debug.out.input] }").Replace(`
-		otelcol.receiver.otlp "http" { http { endpoint = "HOST:5001"; TLS }; OUTPUT }
-		otelcol.receiver.otlp "grpc" { grpc { endpoint = "HOST:5002"; TLS }; OUTPUT }
-		otelcol.receiver.tcplog "tcp" { listen_address = "HOST:5003"; TLS; OUTPUT }
+		otelcol.receiver.otlp "http" { http { endpoint = "HOST:25001"; TLS }; OUTPUT }
+		otelcol.receiver.otlp "grpc" { grpc { endpoint = "HOST:25002"; TLS }; OUTPUT }
+		otelcol.receiver.tcplog "tcp" { listen_address = "HOST:25003"; TLS; OUTPUT }
 		otelcol.exporter.debug "out" { }`))
 	d.args = append(d.args, "--stability.level=experimental")
 	d.start()
-	for _, port := range []string{":5001", ":5002", ":5003"} {
+	for _, port := range []string{":25001", ":25002", ":25003"} {
 		probe, err1 := net.Dial("tcp", fx.host+port)
 		trusting, err2 := tls.Dial("tcp", fx.host+port, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 		if err := cmp.Or(err1, err2); err != nil {

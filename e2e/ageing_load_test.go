@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	firstOTLPPort = 4400
+	firstOTLPPort = 24400
 	ageingTargets = 60 // one is replaced each second
 	ageingFiles   = 20 // likewise, on each lasting node
 	ageingOutage  = 15 * time.Second
@@ -62,7 +62,7 @@ func newAgeingLoad(fx *fixture, lines *loki.Loki) *ageingLoad {
 	mux.Handle("/push", l.addOutages(lines))
 	mux.Handle("/lasting/", l.addOutages(l.receiveSpans("lasting")))
 	mux.Handle("/renamed/", l.receiveSpans("renamed")) // a rename during an outage would abandon a queue
-	server := fx.serve(fx.host+":8000", mux)
+	server := fx.serve(fx.host+":28000", mux)
 	fx.t.Cleanup(func() { server.Close() })
 
 	l.writeTargets(0)
@@ -70,7 +70,7 @@ func newAgeingLoad(fx *fixture, lines *loki.Loki) *ageingLoad {
 }
 
 func (l *ageingLoad) formatConfig(number int) string {
-	return strings.NewReplacer("URL", "http://"+l.host+":8000", "DIR", l.dir, "RENAMED", fmt.Sprint("v", number)).Replace(`
+	return strings.NewReplacer("URL", "http://"+l.host+":28000", "DIR", l.dir, "RENAMED", fmt.Sprint("v", number)).Replace(`
 discovery.file "all" { files = ["DIR/targets/list.json"] }
 
 prometheus.scrape "all" {
@@ -194,7 +194,7 @@ func (l *ageingLoad) writeTargets(first int) {
 	var groups []string
 	for n := first; n < first+ageingTargets; n++ {
 		groups = append(groups, fmt.Sprintf(
-			`{"targets":["%s:8000"],"labels":{"__metrics_path__":"/target/%d","instance":"%[2]d","job":"j%d","team":"t%[3]d"}}`,
+			`{"targets":["%s:28000"],"labels":{"__metrics_path__":"/target/%d","instance":"%[2]d","job":"j%d","team":"t%[3]d"}}`,
 			l.host, n, n/20))
 	}
 	l.check(atomicfile.Write(vfs.OS(), l.dir+"/targets/list.json", []byte("["+strings.Join(groups, ",")+"]")))

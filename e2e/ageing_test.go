@@ -87,7 +87,7 @@ func nameAgeingNode(i int) string {
 
 func (a *ageingCluster) startNode(i int) {
 	if i == len(a.addrs) {
-		a.addrs = append(a.addrs, fmt.Sprintf("%s:%d", a.host, 12345+i))
+		a.addrs = append(a.addrs, fmt.Sprintf("%s:%d", a.host, 22345+i))
 	}
 
 	d := a.node(nameAgeingNode(i))

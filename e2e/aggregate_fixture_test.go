@@ -53,12 +53,12 @@ func newAggregateCluster(t *testing.T, timing aggregateTiming) *aggregateCluster
 	a := &aggregateCluster{
 		cluster:         c,
 		aggregateTiming: timing,
-		shop:            &shop{addr: c.host + ":9101"},
+		shop:            &shop{addr: c.host + ":29101"},
 		prometheus:      newPrometheus(&logFixture{fixture: c.fixture, logs: t.TempDir()}),
-		proxy:           newOutageProxy(t, c.host+":9090"),
+		proxy:           newOutageProxy(t, c.host+":29090"),
 	}
 
-	for port, h := range map[string]http.Handler{":9101": a.shop, ":9010": a.proxy} {
+	for port, h := range map[string]http.Handler{":29101": a.shop, ":29010": a.proxy} {
 		server := c.serve(c.host+port, h)
 		t.Cleanup(func() { server.Close() })
 	}
@@ -66,7 +66,7 @@ func newAggregateCluster(t *testing.T, timing aggregateTiming) *aggregateCluster
 }
 
 // findListenPort returns the port on which a node accepts pushed data.
-func findListenPort(node string) int { return 9200 + indexOf(node) }
+func findListenPort(node string) int { return 29200 + indexOf(node) }
 
 // configureShop configures a node to scrape the shop and to accept pushes, with or without
 // prometheus.aggregate.
@@ -80,7 +80,7 @@ func (a *aggregateCluster) configureShop(name string, aggregates bool) {
 	d.env = []string{"NODE=" + name, fmt.Sprint("PORT=", findListenPort(name))}
 	d.configure(block + fmt.Sprintf(`
 discovery.http "shop" {
-  url              = "http://%[1]s:9101/targets"
+  url              = "http://%[1]s:29101/targets"
   refresh_interval = "1s"
 }
 
@@ -109,7 +109,7 @@ prometheus.receive_http "shop" {
 
 prometheus.remote_write "sink" {
   endpoint {
-    url                    = "http://%[1]s:9010/api/v1/write"
+    url                    = "http://%[1]s:29010/api/v1/write"
     headers                = {%[3]q = sys.env("NODE")}
     send_native_histograms = true
   }

@@ -69,7 +69,7 @@ func (a *aggregateCluster) configureSpanMetrics() {
 		d.env = []string{
 			"LISTEN_ADDRESS=" + a.host,
 			fmt.Sprint("PORT=", findListenPort(name)),
-			"REMOTE_WRITE_URL=http://" + a.host + ":9010/api/v1/write",
+			"REMOTE_WRITE_URL=http://" + a.host + ":29010/api/v1/write",
 		}
 	}
 }

@@ -73,7 +73,7 @@ func startPipelines(t *testing.T, program string, pipelines map[string]generated
 	}
 
 	var config strings.Builder
-	fmt.Fprintf(&config, "loki.write \"out\" {\nendpoint { url = \"http://%s:3100/loki/api/v1/push\" }\n}\n", l.host)
+	fmt.Fprintf(&config, "loki.write \"out\" {\nendpoint { url = \"http://%s:23100/loki/api/v1/push\" }\n}\n", l.host)
 	for _, p := range pipelines {
 		config.WriteString(p.text)
 	}

@@ -79,7 +79,7 @@ func TestUnreachableNodeDoublesNoSlotAfterItsFirstDeath(t *testing.T) {
 	t.Parallel()
 	c := newClusterIn(t, newNetwork(t, 3), 3)
 	c.startAndWarmUp("a", "b", "c")
-	unblockA, unblockB := c.net.blockPort(0, 2, "12345"), c.net.blockPort(1, 2, "12345")
+	unblockA, unblockB := c.net.blockPort(0, 2, "22345"), c.net.blockPort(1, 2, "22345")
 	c.wait(maxGap + slotInterval)
 	from := time.Now()
 	c.awaitAside("c", "no peer can connect to its advertised address")

@@ -59,8 +59,8 @@ func newBacklogCluster(c *cluster, owners string) *backlogCluster {
 		prometheus:  newPrometheus(&logFixture{fixture: c.fixture, logs: c.t.TempDir()}),
 		killed:      map[string]time.Time{},
 	}
-	b.proxy = newOutageProxy(c.t, c.host+":9090")
-	for port, h := range map[string]http.Handler{":9101": b.targetFleet, ":9010": b.proxy} {
+	b.proxy = newOutageProxy(c.t, c.host+":29090")
+	for port, h := range map[string]http.Handler{":29101": b.targetFleet, ":29010": b.proxy} {
 		server := c.serve(c.host+port, h)
 		c.t.Cleanup(func() { server.Close() })
 	}
@@ -80,7 +80,7 @@ func newBacklogCluster(c *cluster, owners string) *backlogCluster {
 
 prometheus.remote_write "sink" {
   endpoint {
-    url     = "http://%[5]s:9010/api/v1/write"
+    url     = "http://%[5]s:29010/api/v1/write"
     headers = {%[4]q = sys.env("NODE")}
   }
 }
@@ -100,7 +100,7 @@ func (b *backlogCluster) formatTargets(owners string) string {
 	}
 	view := owner.NewView(members...)
 	var text strings.Builder
-	for n, g := range b.targetFleet.Groups(b.host + ":9101") {
+	for n, g := range b.targetFleet.Groups(b.host + ":29101") {
 		g.Labels["__address__"] = g.Targets[0]
 		for salt := 0; ; salt++ {
 			g.Labels["__param_salt"] = fmt.Sprint(salt)

@@ -109,7 +109,7 @@ func TestBacklogWithoutClusterSecretIsRejected(t *testing.T) {
 func (c *cluster) startIdleNodes(names ...string) {
 	c.t.Helper()
 	for _, name := range names {
-		c.node(name).configure("prometheus.remote_write \"sink\" {\n" + c.formatEndpoint(9009, "") + "}\n")
+		c.node(name).configure("prometheus.remote_write \"sink\" {\n" + c.formatEndpoint(29009, "") + "}\n")
 		c.node(name).start()
 	}
 	c.waitUntil(backlogTimeout, "the nodes form a cluster", func() bool { return c.hasConverged(names...) })

@@ -34,7 +34,7 @@ loki.source.api "in" {
 
 loki.write "out" {
   endpoint {
-    url                = "http://%[1]s:3100/loki/api/v1/push"
+    url                = "http://%[1]s:23100/loki/api/v1/push"
     max_backoff_period = "1s"
   }
 }
@@ -49,7 +49,7 @@ pyroscope.receive_http "in" {
 
 pyroscope.write "out" {
   endpoint {
-    url                = "http://%[1]s:3100"
+    url                = "http://%[1]s:23100"
     max_backoff_period = "1s"
   }
 }
@@ -66,7 +66,7 @@ otelcol.receiver.otlp "in" {
 
 otelcol.exporter.otlp "out" {
   client {
-    endpoint = "%[1]s:5317"
+    endpoint = "%[1]s:25317"
 
     tls {
       insecure = true
@@ -81,7 +81,7 @@ otelcol.exporter.otlp "out" {
 
 otelcol.exporter.otlphttp "out" {
   client {
-    endpoint    = "http://%[1]s:3100"
+    endpoint    = "http://%[1]s:23100"
     compression = "none"
     headers     = {"X-Scope-OrgID" = "http"}
   }
@@ -134,7 +134,7 @@ func TestLeavingNodesHandOverLogsProfilesAndTraces(t *testing.T) {
 }
 
 // findSignalsPort returns the first of a node's three ports.
-func findSignalsPort(node string) int { return 3500 + 10*int(node[0]-'a') }
+func findSignalsPort(node string) int { return 23500 + 10*int(node[0]-'a') }
 
 // sendItems sends n log lines, profiles and spans to a node. The lines belong to two tenants.
 func (s *signalsCluster) sendItems(node string, n int) {

@@ -137,7 +137,7 @@ func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
 	from := u.join(names...)
 	u.waitForEvenLoans(names...)
 	u.checkSlots(from, anyKey)
-	foreign := startCkit(t, u.host+":12400", "z", u.addrs...)
+	foreign := startCkit(t, u.host+":22400", "z", u.addrs...)
 	u.waitUntil(membershipTimeout, "all nodes take part", func() bool {
 		return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(u.node(name).listParticipants(), "z") })
 	})

@@ -123,7 +123,7 @@ func TestChartOfAlloyRunsADeployment(t *testing.T) {
 		t.Errorf("the image runs as %s", p.image.User)
 	}
 	p.command = []string{"/bin/alloy"}
-	config := fx.formatFleetConfig("", fx.formatEndpoint(9009, ""))
+	config := fx.formatFleetConfig("", fx.formatEndpoint(29009, ""))
 	p.writeConfigMap(config)
 	p.launchPod(net, 0, "--disable-reporting")
 	p.awaitReady()
@@ -142,11 +142,11 @@ func TestChartOfAlloyRunsADaemonSet(t *testing.T) {
 	p.mounts["/var/log"] = t.TempDir()
 	check(t, os.WriteFile(filepath.Join(p.mounts["/var/log"], "secret.log"), []byte("a line\n"), 0o600))
 	var lines atomic.Int32
-	defer fx.serve(fx.host+":3100", http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+	defer fx.serve(fx.host+":23100", http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
 		lines.Add(1)
 		rw.WriteHeader(http.StatusNoContent)
 	})).Close()
-	config := fx.formatFleetConfig("", fx.formatEndpoint(9009, "")) + fmt.Sprintf(`
+	config := fx.formatFleetConfig("", fx.formatEndpoint(29009, "")) + fmt.Sprintf(`
 loki.source.file "node" {
   targets    = [{"__path__" = "/var/log/secret.log"}]
   forward_to = [loki.write.out.receiver]
@@ -154,7 +154,7 @@ loki.source.file "node" {
 
 loki.write "out" {
   endpoint {
-    url = "http://%s:3100/loki/api/v1/push"
+    url = "http://%s:23100/loki/api/v1/push"
   }
 }
 `, fx.host)
@@ -173,7 +173,7 @@ func TestChartOfAlloyRunsACluster(t *testing.T) {
 	net := newNetwork(t, 3)
 	fx := openFixture(t, clusterFleet, net.addr(-1))
 	all := newChartPods(t, net, fx, 3, "")
-	config := fx.formatFleetConfig("  clustering {\n    enabled = true\n  }\n", fx.formatEndpoint(9009, ""))
+	config := fx.formatFleetConfig("  clustering {\n    enabled = true\n  }\n", fx.formatEndpoint(29009, ""))
 	for i, p := range all {
 		p.writeConfigMap(config)
 		p.launchPod(net, i, "--cluster.enabled=true", "--cluster.join-addresses=alloy-cluster", "--cluster.name=shop")

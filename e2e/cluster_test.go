@@ -52,9 +52,9 @@ func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
 	const interval = time.Second
 	c := &cluster{fixture: newFixture(t, testbed.FleetConfig{Targets: 60, Series: 10}), nodes: map[string]*divvy{}}
 	paceStart(3)
-	c.addrs = []string{c.host + ":12345", c.host + ":12346", c.host + ":12347"}
+	c.addrs = []string{c.host + ":22345", c.host + ":22346", c.host + ":22347"}
 	for _, name := range []string{"a", "b", "c"} {
-		c.node(name).configure(c.formatTimedConfig(interval, interval, "  clustering {\n    enabled = true\n  }\n", c.formatEndpoint(9009, "")))
+		c.node(name).configure(c.formatTimedConfig(interval, interval, "  clustering {\n    enabled = true\n  }\n", c.formatEndpoint(29009, "")))
 	}
 	a, b := c.node("a"), c.node("b")
 	awaitPeers := func(d *divvy, want ...string) {

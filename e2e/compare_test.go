@@ -20,7 +20,7 @@ import (
 )
 
 const comparedConfig = `
-discovery.http "pods" { url = "http://HOST:4418/targets"; refresh_interval = "1s" }
+discovery.http "pods" { url = "http://HOST:24418/targets"; refresh_interval = "1s" }
 prometheus.scrape "pods" {
 	targets = discovery.http.pods.targets; scrape_interval = "1s"; scrape_timeout = "1s"; params = {version = ["1"]}
 	forward_to = [prometheus.remote_write.out.receiver]
@@ -28,7 +28,7 @@ prometheus.scrape "pods" {
 prometheus.remote_write "out" {
 	external_labels = {cluster = "prod", region = "eu"}
 	endpoint {
-		url = "http://HOST:9090/api/v1/write"; queue_config { batch_send_deadline = "1s" }
+		url = "http://HOST:29090/api/v1/write"; queue_config { batch_send_deadline = "1s" }
 		write_relabel_config { source_labels = ["__name__"]; regex = "hidden"; action = "drop" }
 		// RULES
 	}
@@ -44,13 +44,13 @@ loki.process "pods" {
 	stage.drop { source = "kind"; value = "hidden" }
 	// STAGES
 }
-loki.write "out" { endpoint { url = "http://HOST:9428/insert/loki/api/v1/push" } }
+loki.write "out" { endpoint { url = "http://HOST:29428/insert/loki/api/v1/push" } }
 `
 
-// sideEffects would connect to the port 4419, as would the writers of a trial.
+// sideEffects would connect to the port 24419, as would the writers of a trial.
 const sideEffects = `
-loki.source.kafka "orders" { brokers = ["HOST:4419"]; topics = ["orders"]; forward_to = [loki.write.out.receiver] }
-mimir.rules.kubernetes "all" { address = "http://HOST:4419" }
+loki.source.kafka "orders" { brokers = ["HOST:24419"]; topics = ["orders"]; forward_to = [loki.write.out.receiver] }
+mimir.rules.kubernetes "all" { address = "http://HOST:24419" }
 `
 
 // plantedEdits are pairs of old and new texts, which cause plantedDifferences.
@@ -80,9 +80,9 @@ func newComparison(t *testing.T) comparison {
 	c := comparison{newLogFixture(t, loki.Config{}), t}
 	newPrometheus(c.logFixture)
 	startVictoriaLogs(c.logFixture)
-	c.forbidConnections(c.host + ":4419")
+	c.forbidConnections(c.host + ":24419")
 
-	server := c.serve(c.host+":4418", http.HandlerFunc(servePods))
+	server := c.serve(c.host+":24418", http.HandlerFunc(servePods))
 	t.Cleanup(func() { server.Close() })
 
 	var writer sync.WaitGroup
@@ -90,12 +90,12 @@ func newComparison(t *testing.T) comparison {
 	t.Cleanup(writer.Wait)
 
 	present := exec.CommandContext(t.Context(), cmp.Or(*alloy, *binary), "run", "--disable-reporting",
-		"--server.http.listen-addr="+c.host+":12345", "--storage.path="+t.TempDir(), c.writeConfig(comparedConfig))
+		"--server.http.listen-addr="+c.host+":22345", "--storage.path="+t.TempDir(), c.writeConfig(comparedConfig))
 	c.must(present.Start())
 	t.Cleanup(func() { _ = present.Wait() })
 
 	c.waitUntil(time.Minute, "the present collector delivers", func() bool {
-		body, _ := fetchBody("http://" + c.host + ":9090/api/v1/query?query=version")
+		body, _ := fetchBody("http://" + c.host + ":29090/api/v1/query?query=version")
 		return strings.Contains(string(body), "shop")
 	})
 	return c
@@ -158,10 +158,10 @@ func (c comparison) writeConfig(text string) (path string) {
 // check runs a trial of an edited configuration, and compares its exit code and its differences. The
 // label region stands for one that the receiver adds.
 func (c comparison) check(edits []string, wantCode int, want []string) {
-	edits = slices.Concat(edits, []string{":9090", ":4419", ":9428", ":4419", `, region = "eu"`, ""})
+	edits = slices.Concat(edits, []string{":29090", ":24419", ":29428", ":24419", `, region = "eu"`, ""})
 	config := c.writeConfig(strings.NewReplacer(edits...).Replace(comparedConfig) + sideEffects)
 	cmd := exec.Command(*binary, "compare", config, "--json", "--duration=40s", "--wait=10s", "--ignore-label=region",
-		"--metrics-url=http://"+c.host+":9090", "--logs-url=http://"+c.host+":9428")
+		"--metrics-url=http://"+c.host+":29090", "--logs-url=http://"+c.host+":29428")
 	var progress strings.Builder
 	cmd.Stderr = &progress
 	out, _ := cmd.Output()

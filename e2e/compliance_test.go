@@ -280,7 +280,7 @@ func nativeTarget() http.Handler {
 // formatScrape returns a component that scrapes one target of the fixture each second.
 func (fx *fixture) formatScrape(name, more string) string {
 	return fmt.Sprintf(`prometheus.scrape %[1]q {
-  targets         = [{"__address__" = "%[2]s:9101", "instance" = %[1]q}]
+  targets         = [{"__address__" = "%[2]s:29101", "instance" = %[1]q}]
   metrics_path    = "/%[1]s"
   job_name        = "spec"
   scrape_interval = "1s"
@@ -308,14 +308,14 @@ func recordRequests(t *testing.T, message string) []*writeRequest {
 	}))
 	mux.Handle("/leaving", serveOpenMetrics(func(int) string { return "# TYPE here gauge\nhere 1\n" }))
 	mux.Handle("/twofold", serveOpenMetrics(func(int) string { return "# TYPE twice gauge\ntwice{a=\"1\",b=\"2\",a=\"3\"} 1\n" }))
-	server := fx.serve(fx.host+":9101", mux)
+	server := fx.serve(fx.host+":29101", mux)
 	defer server.Close()
 
 	config := fx.formatScrape("rich", "  honor_metadata = true\n  start_timestamp_zero_ingestion = true\n") +
 		fx.formatScrape("native", "  scrape_native_histograms = true\n") + fx.formatScrape("failing", "") + fx.formatScrape("twofold", "") +
 		fmt.Sprintf(`prometheus.remote_write "sink" {
   endpoint {
-    url                    = "http://%s:9101/push"
+    url                    = "http://%s:29101/push"
     protobuf_message       = %q
     send_native_histograms = true
     headers                = {"X-Scope-OrgID" = "team"}
@@ -324,7 +324,7 @@ func recordRequests(t *testing.T, message string) []*writeRequest {
 `, fx.host, message)
 	d := fx.newDivvy()
 	d.args = []string{"--stability.level=experimental"}
-	leaving := fmt.Sprintf(`{"__address__" = "%s:9101", "__metrics_path__" = "/leaving", "instance" = "leaving"}, `, fx.host)
+	leaving := fmt.Sprintf(`{"__address__" = "%s:29101", "__metrics_path__" = "/leaving", "instance" = "leaving"}, `, fx.host)
 	d.configure(strings.Replace(config, "= [", "= ["+leaving, 1))
 	d.start()
 	ends := func(name string) func() bool {
@@ -584,7 +584,7 @@ func TestReservedHeadersAreRejected(t *testing.T) {
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1, Series: 1})
 	for _, name := range []string{"Content-Encoding", "content-type", "User-Agent", "X-Prometheus-Remote-Write-Version"} {
 		d := fx.newDivvy()
-		d.configure(fx.formatFleetConfig("", fx.formatEndpoint(9009, fmt.Sprintf("    headers = {%q = \"x\"}\n", name))))
+		d.configure(fx.formatFleetConfig("", fx.formatEndpoint(29009, fmt.Sprintf("    headers = {%q = \"x\"}\n", name))))
 		if out, err := exec.Command(*binary, "validate", d.path("config.alloy")).CombinedOutput(); err == nil || !strings.Contains(string(out), name) {
 			t.Errorf("%s: %v, %s", name, err, out)
 		}

@@ -10,8 +10,8 @@ import (
 
 // Components for the cases: the input by OTLP, and the output to the backend.
 const (
-	contribOTLPReceiver = `otlp: {protocols: {http: {endpoint: "${env:HOST}:4318"}}}`
-	contribOTLPExporter = `otlphttp: {endpoint: "http://${env:HOST}:5318"}`
+	contribOTLPReceiver = `otlp: {protocols: {http: {endpoint: "${env:HOST}:24318"}}}`
+	contribOTLPExporter = `otlphttp: {endpoint: "http://${env:HOST}:25318"}`
 )
 
 // formatContribPipeline returns a file with one pipeline. The receiver and the exporter are "name: settings".
@@ -43,7 +43,7 @@ func newExporterCase(name, signal, exporter string, required ...string) contribC
 
 func TestContribCollectorServesTheSameMetrics(t *testing.T) {
 	f := func(name, settings string, observe func(*contribFixture) []string, required ...string) contribCase {
-		c := newExporterCase(name, "metrics", `prometheus: {endpoint: "${env:HOST}:8889", `+settings+`}`, required...)
+		c := newExporterCase(name, "metrics", `prometheus: {endpoint: "${env:HOST}:28889", `+settings+`}`, required...)
 		c.observe = observe
 		return c
 	}
@@ -57,7 +57,7 @@ func TestContribCollectorServesTheSameMetrics(t *testing.T) {
 }
 
 func scrapeExporter(fx *contribFixture) []string {
-	scrape := func() []string { return fx.get(":8889/metrics") }
+	scrape := func() []string { return fx.get(":28889/metrics") }
 	fx.awaitRequired(scrape)
 
 	// The first scrape with the required metrics may have overlapped the export.
@@ -69,14 +69,14 @@ func scrapeExporterUntilExpiry(fx *contribFixture) (page []string) {
 	scrapeExporter(fx)
 
 	fx.awaitWhileRunning("the metrics expire", func() bool {
-		return !strings.Contains(strings.Join(fx.get(":8889/metrics"), "\n"), "{")
+		return !strings.Contains(strings.Join(fx.get(":28889/metrics"), "\n"), "{")
 	})
-	return fx.get(":8889/metrics")
+	return fx.get(":28889/metrics")
 }
 
 func TestContribCollectorWritesTheSameSamples(t *testing.T) {
 	f := func(name, settings string, required ...string) contribCase {
-		exporter := `prometheusremotewrite: {endpoint: "http://${env:HOST}:5318/api/v1/write", ` + settings + `}`
+		exporter := `prometheusremotewrite: {endpoint: "http://${env:HOST}:25318/api/v1/write", ` + settings + `}`
 		return newExporterCase(name, "metrics", exporter, required...)
 	}
 
@@ -106,7 +106,7 @@ extensions:
 
 func TestContribCollectorPushesTheSameLogsToLoki(t *testing.T) {
 	f := func(name, signal, settings string, required ...string) contribCase {
-		return newExporterCase(name, signal, `loki: {endpoint: "http://${env:HOST}:5318/loki/api/v1/push", `+settings+`}`, required...)
+		return newExporterCase(name, signal, `loki: {endpoint: "http://${env:HOST}:25318/loki/api/v1/push", `+settings+`}`, required...)
 	}
 
 	compareWithCollector(t, contribLokiProgram, []contribCase{
@@ -117,7 +117,7 @@ func TestContribCollectorPushesTheSameLogsToLoki(t *testing.T) {
 }
 
 func TestContribCollectorSendsTheSameSpansToZipkin(t *testing.T) {
-	const exporter = `zipkin: {endpoint: "http://${env:HOST}:5318/api/v2/spans"}`
+	const exporter = `zipkin: {endpoint: "http://${env:HOST}:25318/api/v2/spans"}`
 
 	compareWithCollector(t, contribProgram, []contribCase{
 		newExporterCase("default", "traces", exporter, `"name":"checkout"`, `"name":"charge"`),
@@ -163,7 +163,7 @@ exporters:
   otlphttp: {headers: {X-Scope-OrgID: second}}
 service: {pipelines: {traces: {processors: [resource, batch]}}}
 `
-	const exporter = `otlphttp: {endpoint: "http://${env:HOST}:5318", headers: {Authorization: first, X-Scope-OrgID: first}}`
+	const exporter = `otlphttp: {endpoint: "http://${env:HOST}:25318", headers: {Authorization: first, X-Scope-OrgID: first}}`
 
 	c := newExporterCase("two files", "traces", exporter, `auth="first" tenant="second"`, `"merged"`)
 	c.files = []string{c.files[0] + first, second}
@@ -175,7 +175,7 @@ func TestContribCollectorRespondsToProbesInTheSameWay(t *testing.T) {
 		file := formatContribPipeline("traces", contribOTLPReceiver, contribOTLPExporter) + `
   extensions: [health_check]
 extensions:
-  health_check: {endpoint: "${env:HOST}:13133", ` + settings + `}
+  health_check: {endpoint: "${env:HOST}:23133", ` + settings + `}
 `
 		observe := func(fx *contribFixture) []string { return probeHealth(fx, path) }
 		return contribCase{name: name, files: []string{file}, observe: observe, required: []string{path + ": 200"}}
@@ -191,8 +191,8 @@ var healthTimes = regexp.MustCompile(`"(upSince|uptime)":"[^"]+"`)
 
 // probeHealth returns the responses of a ready program for path and for another path, without times.
 func probeHealth(fx *contribFixture, path string) []string {
-	ready := fx.awaitRequired(func() []string { return fx.get(":13133" + path) })
-	text := strings.Join(slices.Concat(ready, fx.get(":13133/other")), " ")
+	ready := fx.awaitRequired(func() []string { return fx.get(":23133" + path) })
+	text := strings.Join(slices.Concat(ready, fx.get(":23133/other")), " ")
 
 	return []string{healthTimes.ReplaceAllString(text, `"$1":TIME`)}
 }

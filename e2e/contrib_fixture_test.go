@@ -122,7 +122,7 @@ func (fx *contribFixture) formatDivvyCommand(flags []string) []string {
 func (fx *contribFixture) runProgram(c contribCase, command []string) (output []string) {
 	fx.t.Logf("running %s", command[0])
 	backend := &contribBackend{t: fx.t, ignored: c.ignored}
-	server := fx.serve(fx.host+":5318", backend)
+	server := fx.serve(fx.host+":25318", backend)
 	defer server.Close()
 
 	fx.process.spawn(command)
@@ -160,7 +160,7 @@ func (fx *contribFixture) sendSignal(signal string) {
 	kind, _, _ := strings.Cut(signal, "-")
 
 	fx.awaitWhileRunning("the input is accepted", func() bool {
-		response := fx.request(http.MethodPost, ":4318/v1/"+kind, text)
+		response := fx.request(http.MethodPost, ":24318/v1/"+kind, text)
 		return response.status == http.StatusOK
 	})
 }

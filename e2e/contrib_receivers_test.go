@@ -32,7 +32,7 @@ func TestContribCollectorReceivesTheSameData(t *testing.T) {
 		host     = `hostmetrics: {collection_interval: 1s, root_path: "${env:DATA}/host", scrapers: {cpu: , memory: , load: , disk: , network: , paging: }}`
 		liveHost = `hostmetrics: {collection_interval: 1s, scrapers: {filesystem: {include_virtual_filesystems: true, include_mount_points: {match_type: strict, mount_points: [/]}}}}`
 		journald = `journald: {directory: "${env:DIR}", start_at: beginning, units: [cart], priority: info}`
-		kubelet  = `kubeletstats: {collection_interval: 1s, auth_type: none, endpoint: "http://${env:HOST}:10255", metric_groups: [node, pod, container, volume], extra_metadata_labels: [container.id]}`
+		kubelet  = `kubeletstats: {collection_interval: 1s, auth_type: none, endpoint: "http://${env:HOST}:20255", metric_groups: [node, pod, container, volume], extra_metadata_labels: [container.id]}`
 		cluster  = `k8s_cluster: {collection_interval: 1s, auth_type: kubeConfig, allocatable_types_to_report: [cpu, memory]}`
 		pull     = `k8sobjects: {auth_type: kubeConfig, objects: [{name: pods, mode: pull, interval: 1s, label_selector: app=cart}]}`
 		watch    = `k8sobjects: {auth_type: kubeConfig, include_initial_state: true, objects: [{name: nodes, mode: watch}]}`
@@ -85,7 +85,7 @@ func serveContribKubelet(fx *contribFixture) {
 	mux.Handle("/stats/summary", newJSONHandler(fx.readData("summary.json")))
 	mux.Handle("/pods", newJSONHandler(`{"items": [`+fx.readData("pod.json")+`]}`))
 
-	server := fx.serve(fx.host+":10255", mux)
+	server := fx.serve(fx.host+":20255", mux)
 	fx.t.Cleanup(func() { server.Close() })
 }
 
@@ -104,12 +104,12 @@ func serveContribAPI(fx *contribFixture) {
 		{"name": "pods", "kind": "Pod", "namespaced": true}, {"name": "nodes", "kind": "Node"}]}`))
 	mux.Handle("/api/v1/", api)
 
-	server := fx.serve(fx.host+":6443", mux)
+	server := fx.serve(fx.host+":26443", mux)
 	fx.t.Cleanup(func() { server.Close() })
 
 	kubeconfig := fx.writeFile("kubeconfig", `
 current-context: test
-clusters: [{name: test, cluster: {server: "http://`+fx.host+`:6443"}}]
+clusters: [{name: test, cluster: {server: "http://`+fx.host+`:26443"}}]
 contexts: [{name: test, context: {cluster: test}}]
 `)
 	fx.process.env = append(fx.process.env, "KUBECONFIG="+kubeconfig)

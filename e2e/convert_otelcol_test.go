@@ -17,12 +17,12 @@ import (
 
 const collectorConfig = `
 receivers:
-  otlp: {protocols: {http: {endpoint: "%[1]s:4318"}}}
+  otlp: {protocols: {http: {endpoint: "%[1]s:24318"}}}
 processors:
   batch: {timeout: 100ms}
 exporters:
-  otlp: {endpoint: "%[1]s:6317", tls: {insecure: true}, headers: {x-route: "a$$"}}
-  otlp/copy: {endpoint: "%[1]s:6317", tls: {insecure: true}, headers: {x-route: copy}, compression: none}
+  otlp: {endpoint: "%[1]s:26317", tls: {insecure: true}, headers: {x-route: "a$$"}}
+  otlp/copy: {endpoint: "%[1]s:26317", tls: {insecure: true}, headers: {x-route: copy}, compression: none}
 service:
   telemetry: {metrics: {level: none}}
   pipelines:
@@ -55,7 +55,7 @@ func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
 		o := newOtelFixture(t)
 		server := grpc.NewServer()
 		recorder := &spanRecorder{received: make(chan string, 10*spans)}
-		l, err := testbed.Listen(o.host + ":6317")
+		l, err := testbed.Listen(o.host + ":26317")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,7 @@ func TestPrometheusConfigurationsMakeTheSameSeries(t *testing.T) {
 func checkSameSeries(t *testing.T, config string) {
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
-	sink := fx.serve(fx.host+":9010", theirs)
+	sink := fx.serve(fx.host+":29010", theirs)
 	t.Cleanup(func() { sink.Close() })
 	page := httptest.NewServer(http.HandlerFunc(serveEchoTarget))
 	t.Cleanup(page.Close)
@@ -73,8 +73,8 @@ func checkSameSeries(t *testing.T, config string) {
 		}
 		return path
 	}
-	agent := exec.Command(buildProgram(t, prometheusProgram), "--agent", "--log.level=warn", "--web.listen-address="+fx.host+":9090",
-		"--storage.agent.path="+filepath.Join(dir, "agent"), "--config.file="+file("theirs.yml", 9010))
+	agent := exec.Command(buildProgram(t, prometheusProgram), "--agent", "--log.level=warn", "--web.listen-address="+fx.host+":29090",
+		"--storage.agent.path="+filepath.Join(dir, "agent"), "--config.file="+file("theirs.yml", 29010))
 	agent.Env = append(os.Environ(), "ZONE=west")
 	log := &strings.Builder{}
 	agent.Stdout, agent.Stderr = log, log
@@ -89,7 +89,7 @@ func checkSameSeries(t *testing.T, config string) {
 		}
 	})
 	d := fx.newDivvy()
-	text, err := os.ReadFile(file("ours.yml", 9009))
+	text, err := os.ReadFile(file("ours.yml", 29009))
 	if err != nil {
 		t.Fatal(err)
 	}

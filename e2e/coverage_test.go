@@ -52,7 +52,7 @@ func startCoverageCluster(t *testing.T, rules string) (*cluster, *discoveryServe
 	t.Parallel()
 	c := newCluster(t, 3)
 	sd := &discoveryServer{fx: c.fixture}
-	server := c.serve(c.host+":9200", sd)
+	server := c.serve(c.host+":29200", sd)
 	t.Cleanup(func() { server.Close() })
 	for _, name := range []string{"a", "b", "c"} {
 		c.node(name).configure(c.formatDiscoveryConfig(""))
@@ -75,7 +75,7 @@ func startCoverageCluster(t *testing.T, rules string) (*cluster, *discoveryServe
 func (c *cluster) formatDiscoveryConfig(rules string) string {
 	return fmt.Sprintf(`
 discovery.http "sd" {
-  url              = "http://%s:9200/"
+  url              = "http://%s:29200/"
   refresh_interval = %q
 }
 discovery.relabel "rules" {

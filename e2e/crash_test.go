@@ -94,7 +94,7 @@ func TestReloadLosesNothing(t *testing.T) {
 	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
 	for i := range 8 {
 		// Reloads change the scrape, the endpoint, or neither.
-		endpoint := fx.formatEndpoint(9009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
+		endpoint := fx.formatEndpoint(29009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
 		d.configure(fx.formatFleetConfig(fmt.Sprintf("  label_limit = %d\n", 100+i/4), endpoint))
 		if i%2 == 0 {
 			d.signal(syscall.SIGHUP)
@@ -111,7 +111,7 @@ func TestReloadLosesNothing(t *testing.T) {
 func TestFailedReloadChangesNothing(t *testing.T) {
 	t.Parallel()
 	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
-	d.configure(fx.formatFleetConfig("  no_such_argument = 1\n", fx.formatEndpoint(9009, "")))
+	d.configure(fx.formatFleetConfig("  no_such_argument = 1\n", fx.formatEndpoint(29009, "")))
 	status, body := d.get("/-/reload")
 	if status != http.StatusBadRequest || !strings.Contains(body, "no_such_argument") {
 		t.Errorf("reload: status %d: %s", status, body)

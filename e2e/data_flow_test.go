@@ -20,10 +20,10 @@ const flowConfig = `
 livedebugging { enabled = true }
 loki.source.file "app" { targets = [{__path__ = "LOG", job = "app"}]; forward_to = [loki.process.app.receiver] }
 loki.process "app" { stage.drop { expression = "debug" }; forward_to = [loki.write.out.receiver] }
-loki.write "out" { endpoint { url = "http://HOST:4418/logs"; bearer_token = "very-secret-token" } }
+loki.write "out" { endpoint { url = "http://HOST:24418/logs"; bearer_token = "very-secret-token" } }
 
 discovery.relabel "app" {
-	targets = [{__address__ = "HOST:4418", instance = "one", __param_n = "1"}, {__address__ = "HOST:4418", instance = "two", __param_n = "2"}]
+	targets = [{__address__ = "HOST:24418", instance = "one", __param_n = "1"}, {__address__ = "HOST:24418", instance = "two", __param_n = "2"}]
 	// TARGET RULES
 }
 prometheus.scrape "app" {
@@ -34,13 +34,13 @@ prometheus.relabel "app" {
 	forward_to = [prometheus.remote_write.out.receiver]
 	// SERIES RULES
 }
-prometheus.remote_write "out" { endpoint { url = "http://HOST:9009/api/v1/write" } }
+prometheus.remote_write "out" { endpoint { url = "http://HOST:29009/api/v1/write" } }
 
 otelcol.auth.bearer "in" { token = "another-secret-token" }
 otelcol.receiver.otlp "in" { http { endpoint = "HOST:PORT0" }; output { traces = [otelcol.processor.filter.app.input] } }
 otelcol.receiver.otlp "guarded" { http { endpoint = "HOST:PORT1"; auth = otelcol.auth.bearer.in.handler }; output { traces = [otelcol.processor.filter.app.input] } }
 otelcol.processor.filter "app" { traces { span = ["name == \"health\""] }; output { traces = [otelcol.exporter.otlphttp.out.input] } }
-otelcol.exporter.otlphttp "out" { client { endpoint = "http://HOST:4418" } }
+otelcol.exporter.otlphttp "out" { client { endpoint = "http://HOST:24418" } }
 `
 
 const flowSpans = `{"resourceSpans": [{"resource": {"attributes": [{"key": "service.name", "value": {"stringValue": "cart"}}]},
@@ -55,7 +55,7 @@ type flowCluster struct {
 func newFlowCluster(t *testing.T) *flowCluster {
 	c := &flowCluster{cluster: newCluster(t, 2)}
 	c.users.Store(10)
-	server := c.serve(c.host+":4418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := c.serve(c.host+":24418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for user := int32(0); r.Method == http.MethodGet && user < c.users.Load(); user++ {
 			fmt.Fprintf(w, "logins_total{user=\"%d\"} 1\n", user)
 		}
@@ -131,8 +131,8 @@ func TestOverviewNamesFaultsBeforeTheQueues(t *testing.T) {
 	c.reload("b", `"debug"`, `"debug|"`, "livedebugging {", `prometheus.exporter.postgres "db" { data_source_names = ["postgresql://u:third-secret-token@HOST:1/db"] }
 		prometheus.scrape "db" { targets = prometheus.exporter.postgres.db.targets; forward_to = []; scrape_interval = "10s" }; livedebugging {`)
 	c.appendLines("b", "info\n", 50)
-	postJSON(t, "http://"+c.host+":50001/v1/traces", flowSpans)
-	postJSON(t, "http://"+c.host+":50011/v1/traces", flowSpans)
+	postJSON(t, "http://"+c.host+":26001/v1/traces", flowSpans)
+	postJSON(t, "http://"+c.host+":26011/v1/traces", flowSpans)
 	c.awaitOutput("status",
 		`(?m)^lost .*exceeds series_limit(?s:.*)^delayed .*cannot deliver(?s:.*)^warning .*b: loki.process.app, stage 1`,
 		`b: loki.process.app, stage 1 \(drop\), drops 100 % of lines since the reload at .* \(25 % before\)`,
@@ -151,7 +151,7 @@ func TestOverviewNamesFaultsBeforeTheQueues(t *testing.T) {
 func TestPlanPredictsTheVolume(t *testing.T) {
 	t.Parallel()
 	c := newFlowCluster(t)
-	postJSON(t, "http://"+c.host+":50010/v1/traces", flowSpans)
+	postJSON(t, "http://"+c.host+":26010/v1/traces", flowSpans)
 	c.awaitOutput("volume", `30 series by metric`, `20 .* user \(10\) +66.7 % +0 +0 +logins_total`, `60 +240 B +100.0 % +job="app"`, `1 spans by service(?s:.*)cart`)
 	next := c.node("a").path("next.alloy")
 	plan := func(edits []string, patterns ...string) {
@@ -164,7 +164,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	}
 	plan(nil, ": 1 change ", `not known here.*: env\("LOG"\)\.`, "0 gained, 0 lost, 0 relabeled", "Series: 0 of 30", "left behind: 0")
 	c.stopReceiver()
-	plan([]string{"9009/api", "9010/api", "very-secret", "fourth-secret"}, `remote_write.out has [1-9]\d* samples .* set name = `, "loki.write.out differs in a secret")
+	plan([]string{"29009/api", "29010/api", "very-secret", "fourth-secret"}, `remote_write.out has [1-9]\d* samples .* set name = `, "loki.write.out differs in a secret")
 	plan([]string{`scrape "app"`, `scrape "renamed"`}, "0 gained, 0 lost, 2 relabeled", "Series: 0 of 30")
 	plan([]string{"// SERIES RULES", `rule { regex = "user"; action = "labeldrop" }`}, "Series: 18 of 30", "the labels of another series")
 
@@ -207,7 +207,7 @@ func TestPlanPredictsLinesAndSpans(t *testing.T) {
 	}()
 	c.waitUntil(30*time.Second, "the plan ends", func() bool {
 		c.appendLines("b", "info\ndebug\n", 1)
-		postJSON(t, "http://"+c.host+":50010/v1/traces", flowSpans)
+		postJSON(t, "http://"+c.host+":26010/v1/traces", flowSpans)
 		return len(done) > 0
 	})
 
@@ -234,7 +234,7 @@ func TestPlanFailsAThresholdWithoutASample(t *testing.T) {
 		done <- text
 	}()
 	c.waitUntil(30*time.Second, "the plan ends", func() bool {
-		postJSON(t, "http://"+c.host+":50010/v1/logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}]}]}]}`)
+		postJSON(t, "http://"+c.host+":26010/v1/logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}]}]}]}`)
 		return len(done) > 0
 	})
 	if got := <-done; !strings.Contains(got, "otelcol.receiver.otlp.in sent no spans") {
@@ -295,7 +295,7 @@ func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {
 		}()
 		c.waitUntil(30*time.Second, "the tap ends", func() bool {
 			c.appendLines("b", "info\ndebug \x1b[2J very-secret-token\n", 1)
-			postJSON(t, "http://"+c.host+":50010/v1/traces", flowSpans)
+			postJSON(t, "http://"+c.host+":26010/v1/traces", flowSpans)
 			return len(done) > 0
 		})
 		if got := <-done; !regexp.MustCompile(want).MatchString(got) {

@@ -87,11 +87,11 @@ func TestDebianPackage(t *testing.T) {
 	t.Parallel()
 	r := newDebian(t)
 	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 20})
-	d := &divvy{fx: fx, dir: t.TempDir(), addr: fx.host + ":12345"}
+	d := &divvy{fx: fx, dir: t.TempDir(), addr: fx.host + ":22345"}
 	configure := func() {
 		t.Helper()
 		config := filepath.Join(r.dir, "etc/divvy/config.alloy")
-		check(t, os.WriteFile(config, []byte(fx.formatFleetConfig("", fx.formatEndpoint(9009, ""))), 0o640))
+		check(t, os.WriteFile(config, []byte(fx.formatFleetConfig("", fx.formatEndpoint(29009, ""))), 0o640))
 		flags := fmt.Sprintf("CONFIG_FILE=/etc/divvy/config.alloy\nCUSTOM_ARGS=\"--server.http.listen-addr=%s\"\n", d.addr)
 		check(t, os.WriteFile(filepath.Join(r.dir, "etc/default/divvy"), []byte(flags), 0o644))
 	}
@@ -136,7 +136,7 @@ func TestDebianPackageWithUnwritableStorage(t *testing.T) {
 	r.installPackage(*debPackage)
 	r.run("chown", "--recursive", "root:root", "/var/lib/divvy")
 	r.run("chmod", "755", "/var/lib/divvy") // the working directory
-	d := &divvy{fx: fx, dir: t.TempDir(), addr: fx.host + ":12345"}
+	d := &divvy{fx: fx, dir: t.TempDir(), addr: fx.host + ":22345"}
 	d.spawn(r.readUnitCommand())
 	if code := d.awaitExit(10 * time.Second); code != 1 {
 		t.Errorf("exit code %d", code)

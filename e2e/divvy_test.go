@@ -43,14 +43,14 @@ type divvy struct {
 func (fx *fixture) newDivvy() *divvy {
 	fx.t.Helper()
 	dir := fx.t.TempDir()
-	d := &divvy{fx: fx, dir: dir, storage: filepath.Join(dir, "storage"), addr: fx.host + ":12345"}
-	d.configure(fx.formatFleetConfig("", fx.formatEndpoint(9009, "")))
+	d := &divvy{fx: fx, dir: dir, storage: filepath.Join(dir, "storage"), addr: fx.host + ":22345"}
+	d.configure(fx.formatFleetConfig("", fx.formatEndpoint(29009, "")))
 	return d
 }
 
 // formatEndpoint returns an endpoint block for a port of the fixture, with extra arguments.
 func (fx *fixture) formatEndpoint(port int, more string) string {
-	return fmt.Sprintf("  endpoint {\n    url = \"http://%s:%d/api/v1/write\"\n    remote_timeout = \"3s\"\n%s  }\n", fx.host, port, more)
+	return fmt.Sprintf("  endpoint {\n    url = \"http://%s:%d/api/v1/write\"\n%s  }\n", fx.host, port, more)
 }
 
 // formatFleetConfig returns a configuration that scrapes the fleet, with the extra arguments in

@@ -60,7 +60,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 	inGo, inC := startBusyProgram(t, `go build -ldflags=-s -o "$0" testdata/busy/busy.go`), startBusyProgram(t, compile)
 	stripped := startBusyProgram(t, compile+` -no-pie && objcopy --only-keep-debug "$0" "$0.debug" && objcopy -S --add-gnu-debuglink="$0.debug" "$0"`)
 	fx, receiver := newFixture(t, testbed.FleetConfig{Targets: 1}), profileserver.New()
-	defer fx.serve(fx.host+":4040", receiver).Close()
+	defer fx.serve(fx.host+":24040", receiver).Close()
 	defer func() {
 		if t.Failed() {
 			t.Logf("the stacks begin with%.4000s", listStacks(t, receiver.Pushes()))
@@ -86,7 +86,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 				forward_to         = [pyroscope.write.out.receiver]
 			}
 			pyroscope.write "out" {
-				endpoint { url = "http://%s:4040" }
+				endpoint { url = "http://%s:24040" }
 			}`, inGo, inC, stripped, 97+i, []string{"none", "stackframe"}[i], fx.host))
 		d.args = []string{"--stability.level=experimental"}
 		if i == 0 {
@@ -124,7 +124,7 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 		return forwarded >= len(receiver.Pushes())+6
 	})
 	d.kill()
-	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.fx.host))
+	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:24040" } }`, d.fx.host))
 	receiver.SetStatusFunc(nil)
 	d.start()
 	d.fx.waitUntil(time.Minute, "the queued profiles arrive", func() bool {

@@ -25,7 +25,10 @@ func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 		o.configure(o.formatExporter() + writeToLoki(o.fixture) + fmt.Sprintf(`
 			faro.receiver "in" {
 				extra_log_labels = {job = "v%d"}
-				server { listen_address = %q }
+				server {
+					listen_address = %q
+					listen_port    = 22347
+				}
 				output {
 					logs   = [loki.write.out.receiver]
 					traces = [otelcol.exporter.otlp.inbox.input]
@@ -61,7 +64,7 @@ func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 	sending.Wait()
 
 	receiver := loki.New(loki.Config{})
-	defer o.serve(o.host+":3100", receiver).Close()
+	defer o.serve(o.host+":23100", receiver).Close()
 	o.backend.listen()
 	o.start()
 	o.awaitItems(s.accepted)
@@ -84,7 +87,7 @@ func postToFaro(host string, message int64, spans ptraceotlp.ExportRequest) erro
 		return err
 	}
 	body := fmt.Sprintf(`{"logs": [{"message": "%d"}], "traces": %s}`, message, traces)
-	response, err := http.Post("http://"+host+":12347/collect", "application/json", strings.NewReader(body))
+	response, err := http.Post("http://"+host+":22347/collect", "application/json", strings.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -43,6 +43,9 @@ func newFixture(t *testing.T, cfg testbed.FleetConfig) *fixture {
 }
 
 // openFixture starts a fixture at an address of this machine.
+//
+// A program such as node_exporter takes its port on all addresses. The tests therefore use ports from
+// 20000 to 29999, which are neither well known nor chosen by the kernel, such as 29100 for 9100.
 func openFixture(t *testing.T, cfg testbed.FleetConfig, host string) *fixture {
 	t.Helper()
 	paceStart(1)
@@ -52,7 +55,7 @@ func openFixture(t *testing.T, cfg testbed.FleetConfig, host string) *fixture {
 		receiver: testbed.NewReceiver(testbed.ReceiverConfig{Verify: true, Record: true}),
 		host:     host,
 	}
-	fx.targets = fx.serve(fx.host+":9100", fx.fleet)
+	fx.targets = fx.serve(fx.host+":29100", fx.fleet)
 	fx.startReceiver()
 	t.Cleanup(func() {
 		fx.targets.Close()
@@ -70,7 +73,7 @@ func (fx *fixture) serve(addr string, h http.Handler) *testbed.Server {
 	return s
 }
 
-func (fx *fixture) startReceiver() { fx.sink = fx.serve(fx.host+":9009", fx.receiver) }
+func (fx *fixture) startReceiver() { fx.sink = fx.serve(fx.host+":29009", fx.receiver) }
 
 // stopReceiver closes the receiver's port: connections are refused.
 func (fx *fixture) stopReceiver() {

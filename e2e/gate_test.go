@@ -39,19 +39,19 @@ prometheus.relabel "shop" {
 	rule { source_labels = ["__name__"]; regex = "debug_.*"; action = "drop" }
 	// SERIES RULES
 }
-prometheus.remote_write "out" { endpoint { name = "main"; url = "http://HOST:4418/samples" } }
+prometheus.remote_write "out" { endpoint { name = "main"; url = "http://HOST:24418/samples" } }
 
 local.file_match "app" { path_targets = [{__path__ = sys.env("LOGS") + "/app*.log"}] }
 loki.source.file "app" { targets = local.file_match.app.targets; forward_to = [loki.process.app.receiver] }
 loki.source.file "audit" { targets = [{__path__ = sys.env("LOGS") + "/audit.log"}]; forward_to = [loki.write.out.receiver] }
 loki.process "app" { stage.drop { expression = "trace" }; forward_to = [loki.write.out.receiver] }
-loki.write "out" { endpoint { name = "main"; url = "http://HOST:4418/lines" } }
+loki.write "out" { endpoint { name = "main"; url = "http://HOST:24418/lines" } }
 
 otelcol.auth.bearer "in" { token = "right-token" }
 otelcol.receiver.otlp "in" {
 	http { endpoint = sys.env("OTLP"); auth = otelcol.auth.bearer.in.handler }; output { traces = [otelcol.exporter.otlphttp.out.input] }
 }
-otelcol.exporter.otlphttp "out" { client { endpoint = "http://HOST:4418" } }
+otelcol.exporter.otlphttp "out" { client { endpoint = "http://HOST:24418" } }
 // MORE
 `
 
@@ -71,7 +71,7 @@ var harmlessChanges = []gateChange{
 	{"drop debug lines", "", []string{`"trace"`, `"debug"`}},
 	{"add a label", "", []string{`audit.log"`, `audit.log", team = "security"`}},
 	{"rename a processor", "", []string{"process.app", "process.new", `process "app"`, `process "new"`}},
-	{"add a job", "", []string{"// MORE", `prometheus.scrape "new" { targets = [{__address__ = "HOST:4418"}]
+	{"add a job", "", []string{"// MORE", `prometheus.scrape "new" { targets = [{__address__ = "HOST:24418"}]
 		scrape_interval = "5s"; scrape_timeout = "4s"; clustering { enabled = true }; forward_to = [prometheus.remote_write.out.receiver] }`}},
 	{"add a batch", "", []string{"otelcol.exporter.otlphttp.out.input", "otelcol.processor.batch.new.input",
 		"// MORE", `otelcol.processor.batch "new" { output { traces = [otelcol.exporter.otlphttp.out.input] } }`}},
@@ -85,7 +85,7 @@ var harmfulChanges = []gateChange{
 	{"a third target down", `3 of 20 targets down`, []string{"// TARGET RULES", `rule { source_labels = ["instance"]; regex = "5"; target_label = "__metrics_path__"; replacement = "/down" }`}},
 	{"drop all lines of one pipeline", `lost +loki.process.app`, []string{`"trace"`, `"trace|"`}},
 	{"cut off one pipeline", `lost +loki.source.file.app`, []string{"[loki.process.app.receiver]", "[]"}},
-	{"a wrong receiver", `delayed +prometheus.remote_write.out`, []string{"4418/samples", "4419/samples"}},
+	{"a wrong receiver", `delayed +prometheus.remote_write.out`, []string{"24418/samples", "24419/samples"}},
 	{"reject the good sender", `lost +otelcol.receiver.otlp.in`, []string{"right-token", "other-token"}},
 	{"remove a source", `loki.source.file.audit: it was removed`, []string{`loki.source.file "audit" { targets = [{__path__ = sys.env("LOGS") + "/audit.log"}]; forward_to = [loki.write.out.receiver] }`, ""}},
 }
@@ -102,7 +102,7 @@ type faultyFleet struct {
 // startFaultyFleet runs program, or the binary under test if that is empty.
 func startFaultyFleet(t *testing.T, program string) *faultyFleet {
 	c := &faultyFleet{cluster: newCluster(t, 3), api: kubefake.Start(t)}
-	server := c.serve(c.host+":4418", http.HandlerFunc(serveShop))
+	server := c.serve(c.host+":24418", http.HandlerFunc(serveShop))
 	t.Cleanup(func() { server.Close() })
 
 	var monitor monitoringv1.ServiceMonitor
@@ -115,7 +115,7 @@ func startFaultyFleet(t *testing.T, program string) *faultyFleet {
 	for i, name := range nameNodes(3) {
 		d := c.node(name)
 		d.program = program
-		otlp := fmt.Sprintf("%s:%d", c.host, 5000+i)
+		otlp := fmt.Sprintf("%s:%d", c.host, 25010+i)
 		d.env = append(d.env, "LOGS="+d.dir, "OTLP="+otlp)
 		d.configure(c.formatConfig(nil))
 		startTraffic(t, d, otlp)
@@ -185,7 +185,7 @@ func (c *faultyFleet) formatConfig(edits []string) string {
 		if i == 2 || i == 3 {
 			path = "/down"
 		}
-		targets = append(targets, fmt.Sprintf(`{__address__ = "%s:4418", __metrics_path__ = %q, __param_n = "%d", instance = "%[3]d"}`, c.host, path, i))
+		targets = append(targets, fmt.Sprintf(`{__address__ = "%s:24418", __metrics_path__ = %q, __param_n = "%d", instance = "%[3]d"}`, c.host, path, i))
 	}
 
 	fill := strings.NewReplacer("; ", "\n", "HOST", c.host, "API", c.api.Config().Host, "TARGETS", strings.Join(targets, ", "))

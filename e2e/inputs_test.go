@@ -22,7 +22,7 @@ local.file "password" {
 }
 
 otelcol.receiver.otlp "in" {
-  http { endpoint = "%[1]s:4318" }
+  http { endpoint = "%[1]s:24318" }
   output { traces = [otelcol.exporter.otlphttp.out.input, otelcol.connector.spanmetrics.calls.input] }
 }
 
@@ -33,7 +33,7 @@ otelcol.auth.basic "out" {
 
 otelcol.exporter.otlphttp "out" {
   client {
-    endpoint = "http://%[1]s:9200"
+    endpoint = "http://%[1]s:29200"
     auth     = otelcol.auth.basic.out.handler
   }
 }
@@ -50,7 +50,7 @@ otelcol.exporter.prometheus "out" {
 
 prometheus.remote_write "out" {
   endpoint {
-    url     = "http://%[1]s:9200/api/v1/write"
+    url     = "http://%[1]s:29200/api/v1/write"
     headers = {"Host" = "store.example"}
   }
 }
@@ -65,7 +65,7 @@ func TestOrdinaryInputsArriveAsSent(t *testing.T) {
 	var mu sync.Mutex
 	spans := 0
 
-	backend := fx.serve(fx.host+":9200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	backend := fx.serve(fx.host+":29200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Host == "store.example" {
 			metrics.ServeHTTP(w, r)
 			return
@@ -111,7 +111,7 @@ func postSpanWithNaN(t *testing.T, host string, pid int) {
 	  "scopeSpans": [{"spans": [{"traceId": "%032[1]d", "spanId": "%016[1]d", "name": "checkout", "attributes": [{"key": "ratio", "value": {"doubleValue": null}}]}]}]
 	}]}`, pid)
 
-	resp, err := http.Post("http://"+host+":4318/v1/traces", "application/json", strings.NewReader(body))
+	resp, err := http.Post("http://"+host+":24318/v1/traces", "application/json", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 func TestKafkaLogsInWithTokens(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
-	issuer := fx.host + ":8200"
+	issuer := fx.host + ":28200"
 	defer fx.serve(issuer, http.HandlerFunc(issueToken)).Close()
 	startBroker := func(want string) string {
 		b, token := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs")), cell.New("")

@@ -28,7 +28,7 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	client := b.Connect()
 	first := fx.newDivvy()
 	second := fx.newDivvy()
-	second.addr = fx.host + ":12346"
+	second.addr = fx.host + ":22346"
 	configure := func(d *divvy, topics string) {
 		d.configure(fmt.Sprintf(`
 			loki.source.kafka "in" {
@@ -71,7 +71,7 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	produceFor(2)
 
 	receiver := loki.New(loki.Config{})
-	defer fx.serve(fx.host+":3100", receiver).Close()
+	defer fx.serve(fx.host+":23100", receiver).Close()
 	fx.waitUntil(time.Minute, "all lines arrive", func() bool {
 		distinct := map[string]bool{}
 		for _, line := range receiver.Lines() {
@@ -86,7 +86,7 @@ func writeToLoki(fx *fixture) string {
 	return fmt.Sprintf(`
 		loki.write "out" {
 			endpoint {
-				url                = "http://%s:3100/loki/api/v1/push"
+				url                = "http://%s:23100/loki/api/v1/push"
 				max_backoff_period = "1s"
 			}
 		}`, fx.host)
@@ -150,18 +150,24 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 			}
 		}
 		loki.source.heroku "in" {
-			http { listen_address = %[2]q }
+			http {
+				listen_address = %[2]q
+				listen_port    = 28080
+			}
 			forward_to = [loki.relabel.job.receiver]
 		}
 		loki.source.awsfirehose "in" {
 			http {
 				listen_address = %[2]q
-				listen_port    = 8081
+				listen_port    = 28081
 			}
 			forward_to = [loki.relabel.job.receiver]
 		}
 		faro.receiver "in" {
-			server { listen_address = %[2]q }
+			server {
+				listen_address = %[2]q
+				listen_port    = 22347
+			}
 			output { logs = [loki.relabel.job.receiver] }
 		}
 		loki.relabel "job" {
@@ -174,9 +180,9 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 	l.start()
 	l.waitUntil(time.Minute, "the event arrives", func() bool { return l.hasLine(`{"from":"azure"}`) })
 	for target, body := range map[string]string{
-		":8080/heroku/api/v1/drain":     "21 <1>1 - h a p - heroku",
-		":8081/awsfirehose/api/v1/push": `{"records": [{"data": "YXdz"}]}`,
-		":12347/collect":                `{"logs": [{"message": "faro"}]}`,
+		":28080/heroku/api/v1/drain":     "21 <1>1 - h a p - heroku",
+		":28081/awsfirehose/api/v1/push": `{"records": [{"data": "YXdz"}]}`,
+		":22347/collect":                 `{"logs": [{"message": "faro"}]}`,
 	} {
 		response, err := http.Post("http://"+l.host+target, "text/plain", strings.NewReader(body))
 		l.must(err)
@@ -215,7 +221,7 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 		t.Fatalf("%d records are committed", n)
 	}
 	receiver := loki.New(loki.Config{})
-	defer fx.serve(fx.host+":3100", receiver).Close()
+	defer fx.serve(fx.host+":23100", receiver).Close()
 	d.start()
 	fx.waitUntil(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
 	d.awaitForwarded("loki.source.kafka.in", func() int { return 4 })

@@ -23,7 +23,7 @@ func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	t.Parallel()
 	s := newPodLogSetup(t, 40, "a", "b")
 	s.start("a", "b")
-	foreign := startCkit(t, s.host+":12400", "z", s.addrs...)
+	foreign := startCkit(t, s.host+":22400", "z", s.addrs...)
 	s.waitUntil(30*time.Second, "all nodes take part", func() bool {
 		return slices.Contains(s.node("a").listParticipants(), "z") && slices.Contains(s.node("b").listParticipants(), "z")
 	})

@@ -26,10 +26,10 @@ func eventsArriveOnce(t *testing.T, api *kubetest.Server) {
 	names := []string{"a", "b", "c"}
 	c := &cluster{fixture: newFixture(t, testbed.FleetConfig{Targets: 1}), nodes: map[string]*divvy{}}
 	for i := range names {
-		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 12345+i))
+		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 22345+i))
 	}
 	receiver := loki.New(loki.Config{})
-	server := c.serve(c.host+":3100", receiver)
+	server := c.serve(c.host+":23100", receiver)
 	defer server.Close()
 	api = api.With(t)
 	var namespaces []string
@@ -55,7 +55,7 @@ loki.source.kubernetes_events "all" {
 
 loki.write "out" {
   endpoint {
-    url = "http://%s:3100/loki/api/v1/push"
+    url = "http://%s:23100/loki/api/v1/push"
   }
 }
 `, strings.ReplaceAll(fmt.Sprintf("%q", namespaces), " ", ", "), c.host))

@@ -74,7 +74,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	n := *logContainers
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	receiver, api := loki.New(loki.Config{}), kubeletfake.New()
-	sink := fx.serve(fx.host+":3100", receiver)
+	sink := fx.serve(fx.host+":23100", receiver)
 	defer sink.Close()
 	web := httptest.NewUnstartedServer(api)
 	web.EnableHTTP2 = true
@@ -138,7 +138,7 @@ loki.source.kubernetes "all" {
 
 loki.write "out" {
   endpoint {
-    url = "http://%s:3100/loki/api/v1/push"
+    url = "http://%s:23100/loki/api/v1/push"
   }
 }
 `
@@ -197,9 +197,9 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	for _, name := range []string{"pod-logs", "node-logs"} {
 		fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 		x := &logReader{name: name, d: fx.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
-		sink := fx.serve(fx.host+":3100", x.receiver)
+		sink := fx.serve(fx.host+":23100", x.receiver)
 		t.Cleanup(func() { sink.Close() })
-		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "LOKI_URL=http://" + fx.host + ":3100/loki/api/v1/push"}
+		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "LOKI_URL=http://" + fx.host + ":23100/loki/api/v1/push"}
 		x.d.configure(adaptExample(t, name, kubelet.Root()))
 		readers = append(readers, x)
 	}

@@ -47,7 +47,7 @@ func newPodLogSetupAt(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kube
 		cluster: newCluster(t, len(nodes)), api: api, kubelet: kubelet,
 		receiver: loki.New(loki.Config{}), namespace: namespace, written: make([]int, pods), pods: make([]*kubetest.Writer, pods),
 	}
-	sink := s.serve(s.host+":3100", s.receiver)
+	sink := s.serve(s.host+":23100", s.receiver)
 	t.Cleanup(func() { sink.Close() })
 	api.AddNamespace(s.namespace, nil)
 	api.Each(pods, func(i int) error {
@@ -93,7 +93,7 @@ loki.source.kubernetes "pods" {
 
 loki.write "out" {
   endpoint {
-    url                = "http://%s:3100/loki/api/v1/push"
+    url                = "http://%s:23100/loki/api/v1/push"
     max_backoff_period = "1s"
   }
 }

@@ -46,7 +46,7 @@ func podLogsObjects(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubele
 	}
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	receiver := loki.New(loki.Config{})
-	sink := fx.serve(fx.host+":3100", receiver)
+	sink := fx.serve(fx.host+":23100", receiver)
 	t.Cleanup(func() { sink.Close() })
 	d := fx.newDivvy()
 	d.env = []string{"KUBECONFIG=" + api.Kubeconfig(api.Token("divvy", "divvy"))}
@@ -60,7 +60,7 @@ loki.source.podlogs "all" {
 
 loki.write "out" {
   endpoint {
-    url = "http://%s:3100/loki/api/v1/push"
+    url = "http://%s:23100/loki/api/v1/push"
   }
 }
 `, fx.host))

@@ -70,8 +70,8 @@ func newKubeCluster(t *testing.T, api *kubetest.Server, pods, nodes int) *kubeCl
 	k.namespace = fmt.Sprintf("e2e-%d", k.port)
 	k.api.AddNamespace(k.namespace, map[string]string{"team": "shop"})
 	for i := range nodes {
-		k.addrs = append(k.addrs, fmt.Sprintf("%s:%d", k.host, 12345+i))
-		k.startNodeReceiver(string(rune('a'+i)), fmt.Sprintf("%s:%d", k.host, 9010+i))
+		k.addrs = append(k.addrs, fmt.Sprintf("%s:%d", k.host, 22345+i))
+		k.startNodeReceiver(string(rune('a'+i)), fmt.Sprintf("%s:%d", k.host, 29010+i))
 	}
 	return k
 }

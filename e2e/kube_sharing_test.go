@@ -185,14 +185,14 @@ const sharedProfiles = `pyroscope.scrape "pods" {
   }
 }
 pyroscope.write "out" {
-  endpoint { url = "http://%s:4040" }
+  endpoint { url = "http://%s:24040" }
 }
 `
 
 // Each pod is profiled once in each slot while a node joins and another one leaves.
 func profiledPodsAreShared(t *testing.T, api *kubetest.Server) {
 	k, server := newSharedKube(t, api, "zone"), profileserver.New()
-	listener := k.fixture.serve(k.host+":4040", server)
+	listener := k.fixture.serve(k.host+":24040", server)
 	t.Cleanup(func() { listener.Close() })
 	discovery, _, _ := strings.Cut(describeSharedDiscovery(k.namespace, true), "prometheus.scrape")
 	k.configureNodes(discovery+fmt.Sprintf(sharedProfiles, k.host), nameNodes(4)...)

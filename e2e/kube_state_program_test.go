@@ -91,7 +91,7 @@ func listDefaultMetricPrefixes() (prefixes []string) {
 // startKubeStateMetrics runs the real program until the test ends, and returns its address.
 func (k *kubeCluster) startKubeStateMetrics(flags []string) string {
 	cmd := exec.Command(buildProgram(k.t, kubeStateProgram), "--kubeconfig="+k.api.Kubeconfig(""),
-		"--host="+k.host, "--port=8080", "--telemetry-host="+k.host, "--telemetry-port=8081")
+		"--host="+k.host, "--port=28080", "--telemetry-host="+k.host, "--telemetry-port=28081")
 	cmd.Args = append(cmd.Args, flags...)
 	if err := cmd.Start(); err != nil {
 		k.t.Fatal(err)
@@ -101,7 +101,7 @@ func (k *kubeCluster) startKubeStateMetrics(flags []string) string {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	return k.host + ":8080"
+	return k.host + ":28080"
 }
 
 // awaitEqualState waits until both sources have the same series and values, and returns the series.

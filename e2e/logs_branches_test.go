@@ -28,7 +28,7 @@ loki.process "blocks" {
 const branchesConfig = blocksConfig + `
 loki.write "out" {
   endpoint {
-    url = "http://%s:3100/loki/api/v1/push"
+    url = "http://%s:23100/loki/api/v1/push"
   }
 }
 `

@@ -51,7 +51,7 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	t.Parallel()
 	l := newLogFixture(t, loki.Config{})
-	hanging := l.serve(l.host+":3101", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	hanging := l.serve(l.host+":23101", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 		case <-t.Context().Done(): // while the body is unread, net/http does not notice that the sender is gone
@@ -65,7 +65,7 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
       value = "limited"
     }
   }
-`, "  endpoint {\n    url = \"http://"+l.host+":3101/loki/api/v1/push\"\n  }\n")
+`, "  endpoint {\n    url = \"http://"+l.host+":23101/loki/api/v1/push\"\n  }\n")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
 	l.must(err)
 	l.configure(strings.Replace(string(config), `job = "test"`, `job = "test", "k8s.pod" = "p"`, 1))

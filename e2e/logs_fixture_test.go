@@ -28,7 +28,7 @@ func newLogFixture(t *testing.T, cfg loki.Config) *logFixture {
 	t.Helper()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	l := &logFixture{fixture: fx, divvy: fx.newDivvy(), loki: loki.New(cfg), logs: t.TempDir()}
-	server := fx.serve(fx.host+":3100", l.loki)
+	server := fx.serve(fx.host+":23100", l.loki)
 	t.Cleanup(func() { server.Close() })
 	return l
 }
@@ -53,7 +53,7 @@ loki.process "all" {
 
 loki.write "out" {
   endpoint {
-    url                = "http://%s:3100/loki/api/v1/push"
+    url                = "http://%s:23100/loki/api/v1/push"
     max_backoff_period = "1s"
   }
 %s}

@@ -22,7 +22,7 @@ func TestLogLinesArriveThroughKillsRotationsAndOutages(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	receiver := loki.New(loki.Config{})
-	server := fx.serve(fx.host+":3100", receiver)
+	server := fx.serve(fx.host+":23100", receiver)
 	defer server.Close()
 	d := fx.newDivvy()
 	d.configure(fmt.Sprintf(`
@@ -48,7 +48,7 @@ loki.process "app" {
 
 loki.write "out" {
   endpoint {
-    url                = "http://%s:3100/loki/api/v1/push"
+    url                = "http://%s:23100/loki/api/v1/push"
     max_backoff_period = "1s"
   }
 }

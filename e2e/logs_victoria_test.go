@@ -26,12 +26,12 @@ type victoriaLogs struct {
 	down atomic.Bool
 }
 
-// startVictoriaLogs runs VictoriaLogs until the test ends, behind port 3200 of the fixture.
+// startVictoriaLogs runs VictoriaLogs until the test ends, behind port 23200 of the fixture.
 func startVictoriaLogs(l *logFixture) *victoriaLogs {
 	t := l.fixture.t
 	t.Helper()
-	v := &victoriaLogs{l: l, url: "http://" + l.host + ":9428"}
-	cmd := exec.Command(buildProgram(t, victoriaLogsProgram), "-httpListenAddr="+l.host+":9428", "-storageDataPath="+t.TempDir(), "-memory.allowedBytes=256MiB")
+	v := &victoriaLogs{l: l, url: "http://" + l.host + ":29428"}
+	cmd := exec.Command(buildProgram(t, victoriaLogsProgram), "-httpListenAddr="+l.host+":29428", "-storageDataPath="+t.TempDir(), "-memory.allowedBytes=256MiB")
 	l.must(cmd.Start())
 	t.Cleanup(func() {
 		cmd.Process.Kill()
@@ -45,7 +45,7 @@ func startVictoriaLogs(l *logFixture) *victoriaLogs {
 	l.must(err)
 	proxy := httputil.NewSingleHostReverseProxy(to)
 	proxy.Transport = directTransport
-	server := l.serve(l.host+":3200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := l.serve(l.host+":23200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if v.down.Load() {
 			http.Error(w, "away", http.StatusServiceUnavailable)
 			return
@@ -102,7 +102,7 @@ func TestKillsInABacklogRepeatNoLine(t *testing.T) {
 	l.configureTailing("*.log", "  stage.logfmt {\n    mapping = {level = \"\"}\n  }\n  stage.labels {\n    values = {level = \"\"}\n  }\n", "")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
 	l.must(err)
-	l.configure(strings.Replace(string(config), ":3100/loki", ":3200/insert/loki", 1))
+	l.configure(strings.Replace(string(config), ":23100/loki", ":23200/insert/loki", 1))
 	const files, lines = 5, 60_000
 	for f := range files {
 		var b strings.Builder

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -41,7 +42,8 @@ func TestMain(m *testing.M) {
 	}
 
 	var dir string
-	if integration.IsEnabled() && !testing.Short() && *binary == "" {
+	runsBinary := integration.IsEnabled() && !testing.Short() && runtime.GOOS == "linux"
+	if runsBinary && *binary == "" {
 		var err error
 		if dir, err = buildBinary(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -66,6 +68,7 @@ func requireBinary(t *testing.T) {
 		t.Skip("runs processes for seconds")
 	}
 	integration.Require(t, "the built binary")
+	integration.RequireLinux(t, "further loopback addresses, /proc and namespaces")
 }
 
 // buildBinary builds divvy into a new directory and points binary to it.

@@ -25,9 +25,9 @@ import (
 func TestMixinQueriesOnlyExposedMetrics(t *testing.T) {
 	t.Parallel()
 	c, names := newCluster(t, 3), []string{"a", "b", "c"}
-	receiver := c.serve(c.host+":3100", loki.New(loki.Config{}))
+	receiver := c.serve(c.host+":23100", loki.New(loki.Config{}))
 	defer receiver.Close()
-	defer c.serve(c.host+":4418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).Close()
+	defer c.serve(c.host+":24418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).Close()
 	for i, name := range names {
 		d := c.node(name)
 		text, err := os.ReadFile(d.path("config.alloy"))
@@ -38,8 +38,8 @@ func TestMixinQueriesOnlyExposedMetrics(t *testing.T) {
 discovery.http "fleet" {
   url = "http://%s/sd"
 }
-`, c.targets.Addr()) + fmt.Sprintf(mixinLogs, d.path("config.alloy"), d.path("no.sock"), d.dir, c.host, 3500+i, c.host) +
-			fmt.Sprintf(mixinOTLP, c.host, 4318+i))
+`, c.targets.Addr()) + fmt.Sprintf(mixinLogs, d.path("config.alloy"), d.path("no.sock"), d.dir, c.host, 23500+i, c.host) +
+			fmt.Sprintf(mixinOTLP, c.host, 24318+i))
 	}
 	addMixinFaults(t, c.node("a"))
 	c.start("a")
@@ -50,7 +50,7 @@ discovery.http "fleet" {
 		"metrics": `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "a", "gauge": {"dataPoints": [{}]}}]}]}]}`,
 		"unknown": `{}`, // it is rejected, which creates the metrics of failures
 	} {
-		postJSON(t, "http://"+c.host+":4318/v1/"+signal, body)
+		postJSON(t, "http://"+c.host+":24318/v1/"+signal, body)
 	}
 	c.waitUntil(30*time.Second, "all signals of OTLP are delivered", func() bool {
 		_, body := c.node("a").get("/metrics")
@@ -127,11 +127,11 @@ otelcol.receiver.otlp "in" {
 }
 
 otelcol.exporter.otlphttp "out" {
-  client { endpoint = "http://%[1]s:4418" }
+  client { endpoint = "http://%[1]s:24418" }
 }
 
 pyroscope.write "out" {
-  endpoint { url = "http://%[1]s:4418" }
+  endpoint { url = "http://%[1]s:24418" }
 }
 `
 
@@ -182,7 +182,7 @@ loki.process "logs" {
 loki.write "logs" {
   endpoint {
     name = "out"
-    url  = "http://%s:3100/loki/api/v1/push"
+    url  = "http://%s:23100/loki/api/v1/push"
   }
 }
 `

@@ -39,7 +39,7 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	c := &cluster{fixture: newFixture(t, clusterFleet), nodes: map[string]*divvy{}}
 	paceStart(nodes)
 	for i := range nodes {
-		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 12345+i))
+		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 22345+i))
 	}
 	return c
 }
@@ -50,7 +50,7 @@ func newClusterIn(t *testing.T, n *testNetwork, nodes int) *cluster {
 	c := &cluster{fixture: openFixture(t, clusterFleet, n.addr(-1)), nodes: map[string]*divvy{}, net: n}
 	paceStart(nodes)
 	for i := range nodes {
-		c.addrs = append(c.addrs, n.addr(i)+":12345")
+		c.addrs = append(c.addrs, n.addr(i)+":22345")
 	}
 	return c
 }
@@ -99,7 +99,7 @@ func (c *cluster) node(name string) *divvy {
   clustering {
     enabled = true
   }
-`, c.formatEndpoint(9009, "")))
+`, c.formatEndpoint(29009, "")))
 	c.nodes[name] = d
 	return d
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
-// An otelFixture is a fixture with an OTLP backend, and a divvy that receives OTLP: gRPC on port 4317,
-// HTTP on 4318.
+// An otelFixture is a fixture with an OTLP backend, and a divvy that receives OTLP: gRPC on port 24317,
+// HTTP on 24318.
 type otelFixture struct {
 	*fixture
 	*divvy
@@ -36,7 +36,7 @@ type otelFixture struct {
 func newOtelFixture(t *testing.T) *otelFixture {
 	t.Helper()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
-	o := &otelFixture{fixture: fx, divvy: fx.newDivvy(), backend: &otlpBackend{t: t, addr: fx.host + ":5317", names: map[string]int{}}}
+	o := &otelFixture{fixture: fx, divvy: fx.newDivvy(), backend: &otlpBackend{t: t, addr: fx.host + ":25317", names: map[string]int{}}}
 	o.backend.listen()
 	t.Cleanup(o.backend.close)
 	return o
@@ -68,11 +68,11 @@ func (o *otelFixture) formatReceiver(more, next string) string {
 	return fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
-    endpoint = "%[1]s:4317"
+    endpoint = "%[1]s:24317"
   }
 
   http {
-    endpoint = "%[1]s:4318"
+    endpoint = "%[1]s:24318"
     %[2]s
   }
 
@@ -254,7 +254,7 @@ func newSpanRequest(name string) ptraceotlp.ExportRequest {
 // newGRPCSender returns a sender that uses gRPC as the SDKs do.
 func (o *otelFixture) newGRPCSender(name string) *spanSender {
 	o.fixture.t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+o.host+":4317", grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:///"+o.host+":24317", grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		o.fixture.t.Fatal(err)
 	}
@@ -275,7 +275,7 @@ func (o *otelFixture) newHTTPSender(name string) *spanSender {
 		if err != nil {
 			return err
 		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+o.host+":4318/v1/traces", bytes.NewReader(body))
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+o.host+":24318/v1/traces", bytes.NewReader(body))
 		if err != nil {
 			return err
 		}

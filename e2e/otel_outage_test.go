@@ -56,11 +56,11 @@ func TestOtelDeadReceiversDoNotBlockClients(t *testing.T) {
 	o.configure(o.formatExporter() + fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
-    endpoint = "%[1]s:4317"
+    endpoint = "%[1]s:24317"
   }
 
   http {
-    endpoint = "%[1]s:4318"
+    endpoint = "%[1]s:24318"
   }
 
   output {
@@ -108,7 +108,7 @@ loki.write "dead" {
 		spans.send(t.Context())
 		for signal, body := range bodies {
 			begin := time.Now()
-			resp, err := http.Post("http://"+o.host+":4318/v1/"+signal, "application/json", strings.NewReader(fmt.Sprintf(body, begin.UnixNano())))
+			resp, err := http.Post("http://"+o.host+":24318/v1/"+signal, "application/json", strings.NewReader(fmt.Sprintf(body, begin.UnixNano())))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -172,7 +172,7 @@ otelcol.processor.batch "slow" {
 func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
 	o := newOtelFixture(t)
-	other, err := net.Listen("tcp", o.host+":4317")
+	other, err := net.Listen("tcp", o.host+":24317")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 		_, body := o.get("/-/healthy")
 		return strings.Contains(body, "otelcol.receiver.otlp.in")
 	})
-	if _, body := o.get("/api/v0/web/components/otelcol.receiver.otlp.in"); !strings.Contains(body, o.host+":4317: bind: address already in use") {
+	if _, body := o.get("/api/v0/web/components/otelcol.receiver.otlp.in"); !strings.Contains(body, o.host+":24317: bind: address already in use") {
 		t.Errorf("the component reports %s", body)
 	}
 	other.Close()
@@ -198,7 +198,7 @@ func TestOtelPortMovesBetweenComponents(t *testing.T) {
 	o := newOtelFixture(t)
 	first := o.formatReceiver("", "otelcol.exporter.otlp.inbox")
 	second := strings.Replace(first, `"in"`, `"new"`, 1)
-	moved := strings.ReplaceAll(strings.ReplaceAll(first, ":4317", ":6317"), ":4318", ":6318")
+	moved := strings.ReplaceAll(strings.ReplaceAll(first, ":24317", ":26317"), ":24318", ":26318")
 	a := o.newGRPCSender("a")
 	o.configure(o.formatExporter() + first)
 	o.start()

@@ -25,11 +25,11 @@ func TestOtelSDKToPrometheusAndVictoriaLogs(t *testing.T) {
 	l.configure(fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
-    endpoint = "%[1]s:4317"
+    endpoint = "%[1]s:24317"
   }
 
   http {
-    endpoint = "%[1]s:4318"
+    endpoint = "%[1]s:24318"
   }
 
   output {
@@ -107,7 +107,7 @@ func newPrometheus(l *logFixture) *promServer {
 	t.Helper()
 	config := l.path("prometheus.yml")
 	l.must(os.WriteFile(config, []byte("{}\n"), 0o600))
-	cmd := exec.Command(buildProgram(t, prometheusProgram), "--config.file="+config, "--log.level=warn", "--web.listen-address="+l.host+":9090",
+	cmd := exec.Command(buildProgram(t, prometheusProgram), "--config.file="+config, "--log.level=warn", "--web.listen-address="+l.host+":29090",
 		"--storage.tsdb.path="+t.TempDir(), "--web.enable-remote-write-receiver", "--web.enable-otlp-receiver")
 	cmd.Stderr = os.Stderr
 	l.must(cmd.Start())
@@ -115,7 +115,7 @@ func newPrometheus(l *logFixture) *promServer {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	p := &promServer{l: l, url: "http://" + l.host + ":9090"}
+	p := &promServer{l: l, url: "http://" + l.host + ":29090"}
 	l.waitUntil(30*time.Second, "Prometheus is ready", func() bool {
 		_, err := fetchBody(p.url + "/-/ready")
 		return err == nil

@@ -19,15 +19,15 @@ import (
 // errorSampling is the configuration of each node. It keeps the traces that have an error.
 const errorSampling = `
 otelcol.receiver.otlp "in" {
-  http { endpoint = sys.env("HOST") + ":4318" }
+  http { endpoint = sys.env("HOST") + ":24318" }
   output { traces = [otelcol.exporter.loadbalancing.traces.input] }
 }
 otelcol.exporter.loadbalancing "traces" {
-  resolver { cluster { port = 4319 } }
+  resolver { cluster { port = 24319 } }
   protocol { otlp { client { tls { insecure = true } } } }
 }
 otelcol.receiver.otlp "mine" {
-  grpc { endpoint = sys.env("HOST") + ":4319" }
+  grpc { endpoint = sys.env("HOST") + ":24319" }
   output { traces = [otelcol.processor.tail_sampling.errors.input] }
 }
 otelcol.processor.tail_sampling "errors" {
@@ -58,7 +58,7 @@ func newSamplingCluster(t *testing.T, decisionWait time.Duration) *samplingClust
 	paceStart(3)
 	for i := range 3 {
 		s.hosts = append(s.hosts, newFixture(t, testbed.FleetConfig{Targets: 1}).host)
-		s.addrs = append(s.addrs, s.hosts[i]+":12345")
+		s.addrs = append(s.addrs, s.hosts[i]+":22345")
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		s.node(name).env = append(s.node(name).env, "HOST="+s.hosts[i])
@@ -175,7 +175,7 @@ func (s *samplingCluster) sendTrace(client *http.Client, n sourceTrace) {
 }
 
 func postSpan(client *http.Client, host, body string) (accepted bool) {
-	resp, err := client.Post("http://"+host+":4318/v1/traces", "application/json", strings.NewReader(body))
+	resp, err := client.Post("http://"+host+":24318/v1/traces", "application/json", strings.NewReader(body))
 	if err != nil {
 		return false
 	}

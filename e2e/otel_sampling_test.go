@@ -17,15 +17,15 @@ import (
 // name to the span names.
 const keepAllSampling = `
 otelcol.receiver.otlp "in" {
-  http { endpoint = sys.env("HOST") + ":4318" }
+  http { endpoint = sys.env("HOST") + ":24318" }
   output { traces = [otelcol.exporter.loadbalancing.traces.input] }
 }
 otelcol.exporter.loadbalancing "traces" {
-  resolver { cluster { port = 4319 } }
+  resolver { cluster { port = 24319 } }
   protocol { otlp { client { tls { insecure = true } } } }
 }
 otelcol.receiver.otlp "mine" {
-  grpc { endpoint = sys.env("HOST") + ":4319" }
+  grpc { endpoint = sys.env("HOST") + ":24319" }
   output { traces = [otelcol.processor.tail_sampling.all.input] }
 }
 otelcol.processor.tail_sampling "all" {
@@ -51,7 +51,7 @@ func sendTraces(ctx context.Context, hosts []string) (traces int) {
 		for span, tries := 0, 0; span < 3 && tries < 1000; tries++ {
 			body := fmt.Sprintf(`{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "%d %d", "traceId": "%032x", "startTimeUnixNano": "%d"}]}]}]}`,
 				traces, span, traces+1, time.Now().UnixNano())
-			if resp, err := c.Post("http://"+hosts[rnd.IntN(len(hosts))]+":4318/v1/traces", "application/json", strings.NewReader(body)); err == nil {
+			if resp, err := c.Post("http://"+hosts[rnd.IntN(len(hosts))]+":24318/v1/traces", "application/json", strings.NewReader(body)); err == nil {
 				io.Copy(io.Discard, resp.Body)
 				resp.Body.Close()
 				if resp.StatusCode == http.StatusOK {
@@ -73,7 +73,7 @@ func TestOtelTracesStayTogetherDuringMembershipChanges(t *testing.T) {
 	var hosts []string
 	for range 4 {
 		hosts = append(hosts, newFixture(t, testbed.FleetConfig{Targets: 1}).host)
-		c.addrs = append(c.addrs, hosts[len(hosts)-1]+":12345")
+		c.addrs = append(c.addrs, hosts[len(hosts)-1]+":22345")
 	}
 	for i, name := range []string{"a", "b", "c", "d"} {
 		d := c.node(name)

@@ -29,14 +29,14 @@ func TestOtelSDKThroughTwoNodes(t *testing.T) {
 	t.Parallel()
 	o := newOtelFixture(t)
 	lines := loki.New(loki.Config{})
-	server := o.serve(o.host+":3100", lines)
+	server := o.serve(o.host+":23100", lines)
 	t.Cleanup(func() { server.Close() })
 	second := o.newDivvy()
-	second.addr = o.host + ":12346"
+	second.addr = o.host + ":22346"
 	second.configure(o.formatExporter() + fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
-    endpoint = "%[1]s:6317"
+    endpoint = "%[1]s:26317"
   }
 
   output {
@@ -52,7 +52,7 @@ otelcol.exporter.prometheus "out" {
 
 prometheus.remote_write "out" {
   endpoint {
-    url = "http://%[1]s:9009/api/v1/write"
+    url = "http://%[1]s:29009/api/v1/write"
   }
 }
 
@@ -62,12 +62,12 @@ otelcol.exporter.loki "out" {
 
 loki.write "out" {
   endpoint {
-    url = "http://%[1]s:3100/loki/api/v1/push"
+    url = "http://%[1]s:23100/loki/api/v1/push"
   }
 }
 `, o.host))
 	second.start()
-	next := strings.ReplaceAll(o.formatExporter(), o.backend.addr, o.host+":6317")
+	next := strings.ReplaceAll(o.formatExporter(), o.backend.addr, o.host+":26317")
 	in := o.formatReceiver("", "otelcol.exporter.otlp.inbox")
 	traces := "    traces = [otelcol.exporter.otlp.inbox.input]\n"
 	o.configure(next + strings.Replace(in, traces, traces+strings.ReplaceAll(traces, "traces", "logs")+strings.ReplaceAll(traces, "traces", "metrics"), 1))
@@ -95,9 +95,9 @@ func (o *otelFixture) sendWithSDK() {
 	t.Helper()
 	ctx := t.Context()
 	res := resource.NewSchemaless(attribute.String("service.name", "shop"), attribute.String("service.namespace", "eu"), attribute.String("service.instance.id", "1"))
-	spans, err1 := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpoint(o.host+":4317"), otlptracegrpc.WithInsecure())
-	points, err2 := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpoint(o.host+":4318"), otlpmetrichttp.WithInsecure())
-	lines, err3 := otlploghttp.New(ctx, otlploghttp.WithEndpoint(o.host+":4318"), otlploghttp.WithInsecure())
+	spans, err1 := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpoint(o.host+":24317"), otlptracegrpc.WithInsecure())
+	points, err2 := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpoint(o.host+":24318"), otlpmetrichttp.WithInsecure())
+	lines, err3 := otlploghttp.New(ctx, otlploghttp.WithEndpoint(o.host+":24318"), otlploghttp.WithInsecure())
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}

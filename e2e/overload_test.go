@@ -36,7 +36,7 @@ func TestOverloadedNodesStayWithinTheirMemoryAndMissNoSlot(t *testing.T) {
 	for i := range 2_000_000 {
 		page = fmt.Appendf(page, "http_requests_total{code=\"200\",method=\"GET\",path=\"/api/v1/users/%d/orders\"} 1\n", i)
 	}
-	other := c.serve(c.host+":9200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	other := c.serve(c.host+":29200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, _ = io.Copy(io.Discard, r.Body); r.URL.Path == "/metrics" && exploded.Load() {
 			w.Write(page)
 		}

@@ -14,11 +14,11 @@ const sampledConfig = `
 livedebugging { enabled = true }
 loki.source.api "in" { http { listen_address = "HOST"; listen_port = sys.env("PORT") }; use_incoming_timestamp = true; forward_to = [loki.process.app.receiver] }
 loki.process "app" { stage.drop { older_than = "9h" }; forward_to = [loki.write.out.receiver] }
-loki.write "out" { endpoint { url = "http://HOST:4418/logs" } }
+loki.write "out" { endpoint { url = "http://HOST:24418/logs" } }
 
 otelcol.receiver.otlp "in" { http { endpoint = sys.env("OTLP") }; output { traces = [otelcol.processor.filter.app.input] } }
 otelcol.processor.filter "app" { traces { span = ["name == \"other\""] }; output { traces = [otelcol.exporter.otlphttp.out.input] } }
-otelcol.exporter.otlphttp "out" { client { endpoint = "http://HOST:4418" } }
+otelcol.exporter.otlphttp "out" { client { endpoint = "http://HOST:24418" } }
 `
 
 func TestPlanReplaysWholeItems(t *testing.T) {
@@ -26,7 +26,7 @@ func TestPlanReplaysWholeItems(t *testing.T) {
 	c := newCluster(t, 1)
 	config := strings.NewReplacer("; ", "\n", "HOST", c.host).Replace(sampledConfig)
 	d := c.node("a")
-	d.env = append(d.env, "PORT=50001", "OTLP="+c.host+":50002")
+	d.env = append(d.env, "PORT=26001", "OTLP="+c.host+":26002")
 	d.configure(config)
 	c.start("a")
 
@@ -43,8 +43,8 @@ func TestPlanReplaysWholeItems(t *testing.T) {
 		done <- text
 	}()
 	c.waitUntil(30*time.Second, "the plan ends", func() bool {
-		postJSON(t, "http://"+c.host+":50001/loki/api/v1/push", lines)
-		postJSON(t, "http://"+c.host+":50002/v1/traces", flowSpans)
+		postJSON(t, "http://"+c.host+":26001/loki/api/v1/push", lines)
+		postJSON(t, "http://"+c.host+":26002/v1/traces", flowSpans)
 		return len(done) > 0
 	})
 

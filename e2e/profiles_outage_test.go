@@ -23,21 +23,21 @@ func TestPushedProfilesSurviveOutageAndKill(t *testing.T) {
 pyroscope.receive_http "in" {
   http {
     listen_address = %[1]q
-    listen_port    = 4041
+    listen_port    = 24041
   }
   forward_to = [pyroscope.write.out.receiver]
 }
 
 pyroscope.write "out" {
   endpoint {
-    url                = "http://%[1]s:4040"
+    url                = "http://%[1]s:24040"
     max_backoff_period = "1s"
   }
 }
 `, fx.host))
 	d.start()
 	fx.waitUntil(10*time.Second, "the component listens", func() bool {
-		conn, err := net.Dial("tcp", fx.host+":4041")
+		conn, err := net.Dial("tcp", fx.host+":24041")
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -51,7 +51,7 @@ pyroscope.write "out" {
 	defer client.CloseIdleConnections()
 	for n := range profiles {
 		_, _ = rnd.Read(raw)
-		url := fmt.Sprintf("http://%s:4041/ingest?name=app%d&number=%d", fx.host, n%10, n)
+		url := fmt.Sprintf("http://%s:24041/ingest?name=app%d&number=%d", fx.host, n%10, n)
 		resp, err := client.Post(url, "application/octet-stream", bytes.NewReader(raw))
 		if err != nil {
 			t.Fatal(err)
@@ -68,7 +68,7 @@ pyroscope.write "out" {
 		t.Errorf("the process grew from %d to %d MiB", idle, grown)
 	}
 	server := profileserver.New()
-	listener, err := testbed.Serve(fx.host+":4040", 0, server)
+	listener, err := testbed.Serve(fx.host+":24040", 0, server)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func (c *cluster) runProfiled() (list []*profiledProcess) {
 	c.t.Helper()
 	program := buildProgram(c.t, profiledProgram)
 	for i := range profiledCount {
-		p := &profiledProcess{name: fmt.Sprintf("p%02d", i), addr: fmt.Sprintf("%s:%d", c.host, 9200+i)}
+		p := &profiledProcess{name: fmt.Sprintf("p%02d", i), addr: fmt.Sprintf("%s:%d", c.host, 29200+i)}
 		cmd := exec.Command(program, p.addr)
 		if err := cmd.Start(); err != nil {
 			c.t.Fatal(err)
@@ -67,7 +67,7 @@ func (c *cluster) runProfiled() (list []*profiledProcess) {
 }
 
 // configureProfiles configures the node to scrape profiles of the processes and push them to port
-// 4040, with its name as a label.
+// 24040, with its name as a label.
 func (c *cluster) configureProfiles(node string, list []*profiledProcess) {
 	c.t.Helper()
 	var b strings.Builder
@@ -96,7 +96,7 @@ func (c *cluster) configureProfiles(node string, list []*profiledProcess) {
 pyroscope.write "server" {
   external_labels = {"node" = sys.env("NODE")}
 `)
-	fmt.Fprintf(&b, "  endpoint {\n    url = \"http://%s:4040\"\n    remote_timeout = \"3s\"\n  }\n}\n", c.host)
+	fmt.Fprintf(&b, "  endpoint {\n    url = \"http://%s:24040\"\n  }\n}\n", c.host)
 	c.node(node).configure(b.String())
 }
 
@@ -160,7 +160,7 @@ func TestProfilesAddUpDuringMembershipChanges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	server := profileserver.New()
-	listener, err := testbed.Serve(c.host+":4040", 0, server)
+	listener, err := testbed.Serve(c.host+":24040", 0, server)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
@@ -26,6 +27,13 @@ func TestFaultsLoseNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 10, Series: 100})
+			if fault.Hang { // the default timeout would outlast the fault
+				d.configure(fx.formatFleetConfig("", fx.formatEndpoint(29009, "    remote_timeout = \"3s\"\n")))
+				if code, body := d.get("/-/reload"); code != http.StatusOK {
+					t.Fatal(body)
+				}
+			}
+
 			fx.receiver.SetFault(fault)
 			fx.wait(10 * time.Second)
 			fx.receiver.SetFault(testbed.Fault{})
@@ -92,7 +100,7 @@ func TestRemoteWrite2(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 5, Series: 100})
 	d := fx.newDivvy()
-	d.configure(fx.formatFleetConfig("  honor_metadata = true\n", fx.formatEndpoint(9009, "    protobuf_message = \"io.prometheus.write.v2.Request\"\n")))
+	d.configure(fx.formatFleetConfig("  honor_metadata = true\n", fx.formatEndpoint(29009, "    protobuf_message = \"io.prometheus.write.v2.Request\"\n")))
 	d.args = []string{"--stability.level=experimental"}
 	d.start()
 	fx.awaitScrapes(40)
@@ -108,12 +116,12 @@ func TestEndpointsDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 5, Series: 100})
 	d := fx.newDivvy()
-	d.configure(fx.formatFleetConfig("", fx.formatEndpoint(9009, ""), fx.formatEndpoint(9010, "    name = \"second\"\n")))
+	d.configure(fx.formatFleetConfig("", fx.formatEndpoint(29009, ""), fx.formatEndpoint(29010, "    name = \"second\"\n")))
 	d.start()
 	fx.awaitScrapes(40)
 	fx.awaitDelivery(10 * time.Second)
 	second := testbed.NewReceiver(testbed.ReceiverConfig{Verify: true})
-	sink := fx.serve(fx.host+":9010", second)
+	sink := fx.serve(fx.host+":29010", second)
 	defer sink.Close()
 	fx.awaitScrapes(10)
 	d.stop()

@@ -82,7 +82,7 @@ type requestHold struct {
 	hasRequest atomic.Bool
 }
 
-// A storageBackend accepts all signals over HTTP on port 3100, and traces over gRPC on port 5317.
+// A storageBackend accepts all signals over HTTP on port 23100, and traces over gRPC on port 25317.
 // It records the tenant of a request with a login as USER:PASSWORD@TENANT.
 type storageBackend struct {
 	ptraceotlp.UnimplementedGRPCServer
@@ -113,7 +113,7 @@ func startStorageBackend(fx *fixture) *storageBackend {
 func (b *storageBackend) listen() {
 	fx := b.fixture
 	fx.t.Helper()
-	listener, err := testbed.Listen(fx.host + ":5317")
+	listener, err := testbed.Listen(fx.host + ":25317")
 	if err != nil {
 		fx.t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func (b *storageBackend) listen() {
 	ptraceotlp.RegisterGRPCServer(grpcServer, b)
 	served := make(chan error, 1)
 	go func() { served <- grpcServer.Serve(listener) }()
-	server := fx.serve(fx.host+":3100", b)
+	server := fx.serve(fx.host+":23100", b)
 	b.stop = func() {
 		server.Close()
 		grpcServer.Stop()

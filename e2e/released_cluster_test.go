@@ -58,7 +58,7 @@ var clusterCases = []storageCase{
 func (s *storageFixture) formCluster(peerConfig string) *divvy {
 	s.t.Helper()
 	peer := s.newDivvy()
-	peer.addr = s.host + ":12346"
+	peer.addr = s.host + ":22346"
 	peer.program = s.program
 	peer.configure(peerConfig)
 
@@ -149,7 +149,7 @@ func (s *storageFixture) moveTargets(isOpen *atomic.Bool) *divvy {
 	var targets strings.Builder
 	mux := http.NewServeMux()
 	for i := range targetCount {
-		fmt.Fprintf(&targets, `{__address__ = "%s:9101", __metrics_path__ = "/%d"},`, s.host, i)
+		fmt.Fprintf(&targets, `{__address__ = "%s:29101", __metrics_path__ = "/%d"},`, s.host, i)
 		mux.HandleFunc(fmt.Sprint("/", i), func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 			isFirst := r.Header.Get(testbed.NodeHeader) == "self" && !isScraped[i].Swap(true)
@@ -158,7 +158,7 @@ func (s *storageFixture) moveTargets(isOpen *atomic.Bool) *divvy {
 			}
 		})
 	}
-	server := s.serve(s.host+":9101", mux)
+	server := s.serve(s.host+":29101", mux)
 	s.t.Cleanup(func() { server.Close() })
 
 	s.backend.setFault(rejectAll)

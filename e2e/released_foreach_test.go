@@ -38,9 +38,9 @@ var foreachCustomers = []struct {
 	port  int
 	lines int // that the first program reads
 }{
-	{"cinema", 3501, 1},
-	{"airline", 3502, 2},
-	{"bakery", 3503, 3},
+	{"cinema", 23501, 1},
+	{"airline", 23502, 2},
+	{"bakery", 23503, 3},
 }
 
 // readCustomerLines is the sum of the lines of foreachCustomers.
@@ -91,7 +91,7 @@ func listCustomerPaths(path string) (paths []string) {
 // newForeachCase returns a case in which each customer has the pipeline of g, with a backlog in the
 // named queue. Each backlog must arrive with the login and the tenant of its customer.
 func newForeachCase(name, queueName string, g storedSignal) storageCase {
-	ownPort := strings.NewReplacer(`":3500"`, `string.format(":%d", customer.port)`, "3500", "customer.port")
+	ownPort := strings.NewReplacer(`":23500"`, `string.format(":%d", customer.port)`, "23500", "customer.port")
 	config := formatCustomerLoop(ownPort.Replace(g.input) + g.output)
 
 	push := func(s *storageFixture, seconds ...int) {

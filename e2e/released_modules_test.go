@@ -86,7 +86,7 @@ library.logs "main" { }
 const remoteConfigBlock = `
 remotecfg {
   url       = "http://config.invalid"
-  proxy_url = "http://" + sys.env("HOST") + ":8080"
+  proxy_url = "http://" + sys.env("HOST") + ":28080"
 }
 `
 
@@ -100,7 +100,7 @@ type remoteConfigServer struct {
 // serveRemoteConfig starts a remoteConfigServer and returns a function that closes it.
 func (s *storageFixture) serveRemoteConfig(server *remoteConfigServer) (closeServer func()) {
 	_, handler := collectorv1connect.NewCollectorServiceHandler(server)
-	listening := s.serve(s.host+":8080", handler)
+	listening := s.serve(s.host+":28080", handler)
 	return func() { listening.Close() }
 }
 

@@ -33,11 +33,18 @@ var otlpCases = []storageCase{
 		want:    deliveries{"traces": {spanJSON("first"), spanJSON("second"), spanJSON("third")}},
 	},
 	{
-		name: "otlp-failing", upgrade: true, // its records expire after 24 hours
+		name: "otlp-failing", until: release040, upgrade: true, // its records expire after 24 hours
 		write:   writeOTLPFailing,
 		files:   []string{"*.out/failing/*.log"},
 		prepare: useConfig(otlpQueueConfig),
 		want:    deliveries{"traces shop": {spanJSON("stuck")}, "metrics": {metricJSON("stuck")}, "logs": {logJSON("stuck")}},
+	},
+	{
+		name: "otlp-quarantine", since: release050, upgrade: true, rollback: true,
+		write:    writeOTLPFailing,
+		backlogs: []string{"*.out/*.tenants/traces-*retry*"},
+		prepare:  useConfig(otlpQueueConfig),
+		want:     deliveries{"traces shop": {spanJSON("stuck")}, "metrics": {metricJSON("stuck")}, "logs": {logJSON("stuck")}},
 	},
 	{
 		// The name of a member's queue contains its address. With the data in testdata the
@@ -121,7 +128,7 @@ func otlpReceiverConfig(next string, signals ...string) string {
 	return fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   http {
-    endpoint         = sys.env("HOST") + ":3500"
+    endpoint         = sys.env("HOST") + ":23500"
     include_metadata = true
   }
   output {
@@ -143,7 +150,7 @@ otelcol.auth.headers "tenant" {
 
 otelcol.exporter.otlphttp %q {
   client {
-    endpoint    = "http://" + sys.env("HOST") + ":3100"
+    endpoint    = "http://" + sys.env("HOST") + ":23100"
     compression = "none"
     auth        = otelcol.auth.headers.tenant.handler
   }
@@ -216,7 +223,7 @@ var otlpBalancerConfig = otlpReceiverConfig("otelcol.exporter.loadbalancing.out"
 otelcol.exporter.loadbalancing "out" {
   resolver {
     static {
-      hostnames = [sys.env("HOST") + ":5317"]
+      hostnames = [sys.env("HOST") + ":25317"]
     }
   }
   sending_queue {

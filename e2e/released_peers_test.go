@@ -75,14 +75,14 @@ const (
 func writePeerBacklog(s *storageFixture, age time.Duration) *divvy {
 	g := sampleSignal
 	s.backend.setFault(rejectAll)
-	s.configure(strings.Replace(g.input, "3500", "3501", 1) + g.output)
+	s.configure(strings.Replace(g.input, "23500", "23501", 1) + g.output)
 	peer := s.formCluster(g.input + g.output)
 
 	g.push(s, oldItems...)
 	s.wait(barrierDistance)
 
 	// 0.4.0 saves a peer's backlog in a tenant's queue only if it has samples of that tenant itself.
-	s.inputPort = 3501
+	s.inputPort = 23501
 	g.push(s, newItems...)
 	s.wait(age - barrierDistance)
 

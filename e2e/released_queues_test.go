@@ -85,7 +85,7 @@ var queueCases = []storageCase{
 		name: "loki-queue-without-url", since: release030, static: true, rollback: true,
 		write:   writeLokiQueueWithoutURL,
 		files:   []string{"loki.write.out/*/*.log"},
-		prepare: useConfig(unnamedEndpointConfig(`"http://" + sys.env("HOST") + ":3100/loki/api/v1/push"`)),
+		prepare: useConfig(unnamedEndpointConfig(`"http://" + sys.env("HOST") + ":23100/loki/api/v1/push"`)),
 		want:    deliveries{`{app="cart"}`: {"2026-01-01T00:00:01.123456789Z first [trace_id=t1]"}},
 	},
 	{
@@ -132,7 +132,7 @@ const lokiAPIConfig = `
 loki.source.api "in" {
   http {
     listen_address = sys.env("HOST")
-    listen_port    = 3500
+    listen_port    = 23500
   }
   use_incoming_timestamp = true
   forward_to             = [loki.write.out.receiver]
@@ -145,7 +145,7 @@ func lokiWriteConfig(label string) string {
 loki.write %q {
   endpoint {
     name               = "main"
-    url                = "http://" + sys.env("HOST") + ":3100/loki/api/v1/push"
+    url                = "http://" + sys.env("HOST") + ":23100/loki/api/v1/push"
     batch_wait         = "10ms"
     min_backoff_period = "10ms"
     max_backoff_period = "50ms"
@@ -292,7 +292,7 @@ const remoteWriteQueueConfig = `
 prometheus.receive_http "in" {
   http {
     listen_address = sys.env("HOST")
-    listen_port    = 3500
+    listen_port    = 23500
   }
   forward_to = [prometheus.remote_write.out.receiver]
 }
@@ -302,7 +302,7 @@ const remoteWriteConfig = `
 prometheus.remote_write "out" {
   endpoint {
     name                   = "v1"
-    url                    = "http://" + sys.env("HOST") + ":3100/write/v1"
+    url                    = "http://" + sys.env("HOST") + ":23100/write/v1"
     send_native_histograms = true
     queue_config {
       batch_send_deadline = "10ms"
@@ -312,7 +312,7 @@ prometheus.remote_write "out" {
 
   endpoint {
     name                   = "v2"
-    url                    = "http://" + sys.env("HOST") + ":3100/write/v2"
+    url                    = "http://" + sys.env("HOST") + ":23100/write/v2"
     protobuf_message       = "io.prometheus.write.v2.Request"
     send_native_histograms = true
     queue_config {
@@ -382,7 +382,7 @@ const pyroscopeQueueConfig = `
 pyroscope.receive_http "in" {
   http {
     listen_address = sys.env("HOST")
-    listen_port    = 3500
+    listen_port    = 23500
   }
   forward_to = [pyroscope.write.out.receiver]
 }
@@ -390,7 +390,7 @@ pyroscope.receive_http "in" {
 pyroscope.write "out" {
   endpoint {
     name               = "main"
-    url                = "http://" + sys.env("HOST") + ":3100"
+    url                = "http://" + sys.env("HOST") + ":23100"
     min_backoff_period = "10ms"
     max_backoff_period = "50ms"
   }

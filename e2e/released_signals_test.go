@@ -73,7 +73,7 @@ var sampleSignal = storedSignal{
 prometheus.receive_http "in" {
   http {
     listen_address = sys.env("HOST")
-    listen_port    = 3500
+    listen_port    = 23500
   }
   keep_tenant = true
   forward_to  = [prometheus.remote_write.out.receiver]

@@ -227,7 +227,7 @@ type storageFixture struct {
 func newStorageFixture(t *testing.T) *storageFixture {
 	t.Helper()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
-	s := &storageFixture{fixture: fx, divvy: fx.newDivvy(), backend: startStorageBackend(fx), inputPort: 3500}
+	s := &storageFixture{fixture: fx, divvy: fx.newDivvy(), backend: startStorageBackend(fx), inputPort: 23500}
 	s.args = []string{"--stability.level=experimental"}
 	s.env = []string{"HOST=" + fx.host, "DIR=" + s.dir}
 	return s

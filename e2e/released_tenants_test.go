@@ -95,7 +95,7 @@ func TestTenantsSurviveRollback(t *testing.T) {
 func (s *storageFixture) joinPeer(program, config string) *divvy {
 	s.t.Helper()
 	peer := s.newDivvy()
-	peer.addr = s.host + ":12346"
+	peer.addr = s.host + ":22346"
 	peer.program = program
 	peer.configure(config)
 

@@ -21,7 +21,7 @@ func TestReloadEndsTheSeriesThatItRenames(t *testing.T) {
 
 	endpoint := func(name string) string {
 		rule := fmt.Sprintf("name = %q\nwrite_relabel_config {\ntarget_label = \"way\"\nreplacement = \"%[1]s1\"\n}\n", name)
-		return fx.formatEndpoint(9009, rule)
+		return fx.formatEndpoint(29009, rule)
 	}
 	config := fx.formatFleetConfig("", endpoint("a"), endpoint("b")) + `
 		prometheus.relabel "r" {

@@ -226,7 +226,7 @@ func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 		receivers[name] = &scriptedBackend{respond: all[name].respond}
 		mux.Handle(fmt.Sprintf("/push/%d", i), receivers[name])
 		cfg += fmt.Sprintf(`  endpoint {
-    url              = "http://%s:9101/push/%d"
+    url              = "http://%s:29101/push/%d"
     protobuf_message = %q
     queue_config {
       max_shards = 1
@@ -238,7 +238,7 @@ func TestRemoteWriteResponsesAreHandled(t *testing.T) {
   }
 `, fx.host, i, cmp.Or(all[name].message, message1), all[name].queue)
 	}
-	server := fx.serve(fx.host+":9101", mux)
+	server := fx.serve(fx.host+":29101", mux)
 	defer server.Close()
 	d := fx.newDivvy()
 	d.args = []string{"--stability.level=experimental"}

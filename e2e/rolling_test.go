@@ -25,7 +25,7 @@ func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
 func upgradeAndRollBack(t *testing.T, old release) {
 	c := newCluster(t, 2)
 	server := profileserver.New()
-	listener := c.serve(c.host+":4040", server)
+	listener := c.serve(c.host+":24040", server)
 	t.Cleanup(func() { listener.Close() })
 	list := c.runProfiled()
 	names := []string{"a", "b"}

@@ -131,7 +131,7 @@ func newSoak(t *testing.T, i int) *soakRun {
 	}
 	s.receiver = receivers.New(cfg)
 	var err error
-	if s.server, err = receivers.Serve(s.host+":9009", s.receiver); err != nil {
+	if s.server, err = receivers.Serve(s.host+":29009", s.receiver); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.server.Close() })
@@ -148,7 +148,7 @@ func newSoak(t *testing.T, i int) *soakRun {
 		endpoint += "    protobuf_message = \"io.prometheus.write.v2.Request\"\n"
 	}
 	s.recovery = to.kind.FindRecovery(to.version)
-	s.writer = fmt.Sprintf("prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(9009, endpoint))
+	s.writer = fmt.Sprintf("prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(29009, endpoint))
 	s.d.configure(config.String() + s.writer)
 	return s
 }
@@ -156,7 +156,7 @@ func newSoak(t *testing.T, i int) *soakRun {
 // startTarget serves the n-th target and returns the component that scrapes it.
 func (s *soakRun) startTarget(n int) string {
 	c := newCountingTarget(fmt.Sprintf("t%d", n))
-	server := s.serve(fmt.Sprintf("%s:%d", s.host, 9200+n), c)
+	server := s.serve(fmt.Sprintf("%s:%d", s.host, 29200+n), c)
 	s.t.Cleanup(func() { server.Close() })
 	s.targets = append(s.targets, c)
 	return fmt.Sprintf(`prometheus.scrape %q {

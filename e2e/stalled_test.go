@@ -20,7 +20,7 @@ const stalledSenders = 50
 func TestStalledSendersDelayNoOtherAtAnyListener(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1, Series: 1})
-	sink := fx.serve(fx.host+":9200", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
+	sink := fx.serve(fx.host+":29200", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
 	t.Cleanup(func() { sink.Close() })
 
 	node := senders.Node{Host: fx.host, BasePort: 20_000}

@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,8 +24,8 @@ func (d *divvy) mountStorage(options string) {
 		d.fx.t.Skipf("mount: %v: %s", err, out)
 	}
 	d.fx.t.Cleanup(func() {
-		if err := syscall.Unmount(d.storage, syscall.MNT_DETACH); err != nil {
-			d.fx.t.Error(err)
+		if out, err := exec.Command("umount", "--lazy", d.storage).CombinedOutput(); err != nil {
+			d.fx.t.Errorf("umount: %v: %s", err, out)
 		}
 	})
 }
@@ -92,7 +91,7 @@ func TestStorageIsNotShared(t *testing.T) {
 	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
 	other := fx.newDivvy()
 	other.storage = d.storage
-	other.addr = fx.host + ":12346"
+	other.addr = fx.host + ":22346"
 	other.launch()
 	if code := other.awaitExit(10e9); code == 0 {
 		t.Error("the second process exited with code 0")

@@ -53,9 +53,9 @@ func newUnevenCluster(t *testing.T, nodes int) *unevenCluster {
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	u := &unevenCluster{cluster: &cluster{fixture: fx, nodes: map[string]*divvy{}}, keys: map[string]owner.Key{}, backend: &arrivalBackend{}}
 	for i := range nodes {
-		u.addrs = append(u.addrs, fmt.Sprintf("%s:%d", u.host, 12345+i))
+		u.addrs = append(u.addrs, fmt.Sprintf("%s:%d", u.host, 22345+i))
 	}
-	for addr, h := range map[string]http.Handler{":9101": http.HandlerFunc(serveUnevenTarget), ":9010": u.backend} {
+	for addr, h := range map[string]http.Handler{":29101": http.HandlerFunc(serveUnevenTarget), ":29010": u.backend} {
 		server := u.serve(u.host+addr, h)
 		t.Cleanup(func() { server.Close() })
 	}
@@ -101,7 +101,7 @@ func (u *unevenCluster) chooseKeys(names []string) string {
 		var keys, fetchKeys []owner.Key
 		for n := range unevenTargets {
 			name := fmt.Sprint("t", n)
-			target := labels.FromStrings("__address__", u.host+":9101", "__metrics_path__", "/"+name, "instance", name, "__param_salt", salt)
+			target := labels.FromStrings("__address__", u.host+":29101", "__metrics_path__", "/"+name, "instance", name, "__param_salt", salt)
 			u.keys[name] = owner.TargetKey(target)
 			keys, fetchKeys = append(keys, u.keys[name]), append(fetchKeys, owner.FetchKey(target))
 		}
@@ -116,7 +116,7 @@ func (u *unevenCluster) configureNodes(names []string) {
 	var targets strings.Builder
 	salt := u.chooseKeys(names)
 	for n := range unevenTargets {
-		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"__param_salt\" = %q},\n", u.host, n, n, salt)
+		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:29101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"__param_salt\" = %q},\n", u.host, n, n, salt)
 	}
 	for _, name := range names {
 		// Balancing is on by default. make long keeps its period of a minute.
@@ -135,7 +135,7 @@ func (u *unevenCluster) configureNodes(names []string) {
 
 prometheus.remote_write "sink" {
   endpoint {
-    url = "http://%s:9010/" + sys.env("NODE")
+    url = "http://%s:29010/" + sys.env("NODE")
   }
 }
 `, targets.String(), unevenInterval, unevenInterval-time.Second, u.host))

@@ -71,13 +71,13 @@ func TestStorageOfOlderVersionIsDelivered(t *testing.T) {
 prometheus.remote_write "shop" {
   endpoint {
     name                   = "one"
-    url                    = "http://%[1]s:9010/one"
+    url                    = "http://%[1]s:29010/one"
     send_native_histograms = true
   }
 
   endpoint {
     name                   = "two"
-    url                    = "http://%[1]s:9010/two"
+    url                    = "http://%[1]s:29010/two"
     protobuf_message       = "io.prometheus.write.v2.Request"
     send_native_histograms = true
   }
@@ -86,13 +86,13 @@ prometheus.remote_write "shop" {
 pyroscope.write "shop" {
   endpoint {
     name = "profiles"
-    url  = "http://%[1]s:4040"
+    url  = "http://%[1]s:24040"
   }
 }
 `, fx.host))
 	metrics, profiles := &writeRecorder{lines: map[string][]string{}}, profileserver.New()
-	defer fx.serve(fx.host+":9010", metrics).Close()
-	defer fx.serve(fx.host+":4040", profiles).Close()
+	defer fx.serve(fx.host+":29010", metrics).Close()
+	defer fx.serve(fx.host+":24040", profiles).Close()
 	d.start()
 	fx.waitUntil(20*time.Second, "everything arrives", func() bool {
 		all := len(storedSamples) + len(storedMetadata)

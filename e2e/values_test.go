@@ -95,7 +95,7 @@ func TestSameSeriesAndMarkersAsPrometheus(t *testing.T) {
 	program := buildProgram(t, prometheusProgram)
 	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 6, Series: 60})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
-	sink := fx.serve(fx.host+":9010", theirs)
+	sink := fx.serve(fx.host+":29010", theirs)
 	defer sink.Close()
 	end := fx.startPrometheus(program, "http://"+sink.Addr()+"/api/v1/write")
 	defer end()
@@ -168,7 +168,7 @@ func (fx *fixture) startPrometheus(program, url string) (end func()) {
 		fx.t.Fatal(err)
 	}
 	cmd := exec.Command(program, "--agent", "--config.file="+config,
-		"--storage.agent.path="+filepath.Join(dir, "storage"), "--web.listen-address="+fx.host+":9090")
+		"--storage.agent.path="+filepath.Join(dir, "storage"), "--web.listen-address="+fx.host+":29090")
 	if err := cmd.Start(); err != nil {
 		fx.t.Fatal(err)
 	}

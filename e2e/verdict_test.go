@@ -19,7 +19,7 @@ loki.source.file "app" {
 	forward_to = [loki.write.out.receiver]
 }
 loki.write "out" {
-	endpoint { url = "http://%s:4418/logs" }
+	endpoint { url = "http://%s:24418/logs" }
 }
 `
 
@@ -29,7 +29,7 @@ func TestTwentyRestartsCauseNoProblem(t *testing.T) {
 	long.Require(t)
 	names := nameNodes(4)
 	c := &flowCluster{cluster: newCluster(t, len(names))}
-	logs := c.serve(c.host+":4418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	logs := c.serve(c.host+":24418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(func() { logs.Close() })
 
 	metrics, err := os.ReadFile(c.node("a").path("config.alloy"))
@@ -105,20 +105,20 @@ func TestGateFailsAfterAReloadCutsOffSpansAndProfiles(t *testing.T) {
 	d := fx.newDivvy()
 	configure := func(traces, profiles string) {
 		d.configure(strings.NewReplacer("; ", "\n", "HOST", fx.host, "TRACES", traces, "PROFILES", profiles).Replace(`
-			otelcol.receiver.otlp "in" { http { endpoint = "HOST:5001" }; output { traces = [TRACES] } }
+			otelcol.receiver.otlp "in" { http { endpoint = "HOST:25001" }; output { traces = [TRACES] } }
 			otelcol.exporter.debug "out" { }
-			pyroscope.receive_http "in" { http { listen_address = "HOST"; listen_port = 5002 }; forward_to = [PROFILES] }
-			pyroscope.write "out" { endpoint { url = "http://HOST:4418" } }`))
+			pyroscope.receive_http "in" { http { listen_address = "HOST"; listen_port = 25002 }; forward_to = [PROFILES] }
+			pyroscope.write "out" { endpoint { url = "http://HOST:24418" } }`))
 	}
 
-	sink := fx.serve(fx.host+":4418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	sink := fx.serve(fx.host+":24418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer sink.Close()
 	configure("otelcol.exporter.debug.out.input", "pyroscope.write.out.receiver")
 	d.args = append(d.args, "--stability.level=experimental")
 	d.start()
 
-	postJSON(t, "http://"+fx.host+":5001/v1/traces", flowSpans)
-	postJSON(t, "http://"+fx.host+":5002/ingest?name=app&format=folded", "main;work 1\n")
+	postJSON(t, "http://"+fx.host+":25001/v1/traces", flowSpans)
+	postJSON(t, "http://"+fx.host+":25002/ingest?name=app&format=folded", "main;work 1\n")
 	d.checkFleetOutput(0, "status --wait=30s --settle=0s", "^all is well")
 
 	configure("", "")

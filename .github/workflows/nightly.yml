@@ -99,6 +99,21 @@ jobs:
           path: .cache/cluster-test
           include-hidden-files: true
 
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache: false
+      # The demo fails if it loses data, or misses or doubles a scrape.
+      - run: make demo DEMO='--duration=60s --script=10s:add,25s:stop,35s:receiver,45s:receiver'
+
   vuln:
     runs-on: ubuntu-latest
     timeout-minutes: 60

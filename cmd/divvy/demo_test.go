@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 )
 
 // newDivvyCmd returns a command that runs divvy with args and is killed when the test ends.
@@ -45,6 +47,7 @@ func TestDemoReportsNodeFailure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
+	integration.RequireLinux(t, "/proc")
 	dir := t.TempDir()
 	var out safeBuffer
 	cmd := redirectDemo(dir, &out, newDivvyCmd(t, "demo", "--nodes=1"))
@@ -76,6 +79,7 @@ func TestDemoExitStopsNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
+	integration.RequireLinux(t, "/proc")
 	f := func(sig syscall.Signal, isGraceful bool) {
 		t.Helper()
 		dir := t.TempDir()
@@ -106,7 +110,7 @@ func findNodePIDs(t *testing.T, dir string) (ids []string) {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
-		t.Skip("needs /proc to find processes")
+		t.Fatal(err)
 	}
 	for _, e := range entries {
 		line, err := os.ReadFile("/proc/" + e.Name() + "/cmdline") // empty once it has ended

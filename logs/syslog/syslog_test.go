@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -396,9 +396,7 @@ func TestNamesAreCached(t *testing.T) {
 
 // The kernel eventually drops datagrams that the sink does not accept, and Dropped reports them.
 func TestKernelDropsAreCounted(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux tells")
-	}
+	integration.RequireLinux(t, "the count of dropped datagrams")
 	cfg := newTestConfig(true, Raw)
 	cfg.MaxMessage, cfg.Grace = 60_000, time.Millisecond
 	l := New(cfg, Route{Next: &recorder{fail: errors.New("full")}})

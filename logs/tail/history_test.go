@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -54,7 +55,8 @@ func (s *simulation) writeText(text string) {
 	s.must(err)
 	s.clock = s.clock.Add(time.Millisecond)
 	// Set the time through the descriptor, because the name may have changed.
-	s.must(os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", s.fd.Fd()), s.clock, s.clock))
+	at := syscall.NsecToTimeval(s.clock.UnixNano())
+	s.must(syscall.Futimes(int(s.fd.Fd()), []syscall.Timeval{at, at}))
 }
 
 func (s *simulation) finishLine() {

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"os"
+	"runtime"
 	"testing"
 
 	"github.com/divvy-collector/divvy/internal/testkit/long"
@@ -28,5 +29,13 @@ func Require(t testing.TB, needs string) {
 	t.Helper()
 	if !IsEnabled() {
 		t.Skipf("integration test with %s: run make ci, or set %s=1", needs, variable)
+	}
+}
+
+// RequireLinux skips a test on other systems. needs names the feature that they lack.
+func RequireLinux(t testing.TB, needs string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skipf("needs Linux, for %s", needs)
 	}
 }
