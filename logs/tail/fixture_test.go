@@ -94,7 +94,7 @@ type fixture struct {
 // newFixture returns a fixture with an empty directory. The default target is app.log.
 func newFixture(t *testing.T, s Settings, names ...string) *fixture {
 	t.Helper()
-	r := &fixture{t: t, dir: t.TempDir(), sink: &recordingSink{t: t}, clock: time.Now(), disk: vfs.NewMem(), config: s, birthTimes: map[inode]int64{}}
+	r := &fixture{t: t, dir: t.TempDir(), sink: &recordingSink{t: t}, clock: time.Now().Truncate(time.Microsecond), disk: vfs.NewMem(), config: s, birthTimes: map[inode]int64{}}
 	if len(names) == 0 {
 		names = []string{"app.log"}
 	}

@@ -94,8 +94,8 @@ func TestBacklogIsSentConcurrentlyToAReceiverThatHasBecomeSlow(t *testing.T) {
 			r.scrape(1, backlogSeries)
 			lags = append(lags, r.Status()[0].Lag)
 		}
-		if lag := slices.Min(lags); lag > 3*time.Second {
-			t.Errorf("the lag is %s after 35 s", lag)
+		if slices.Min(lags) > 3*time.Second || slices.Max(lags) > 4*time.Second {
+			t.Errorf("the lags are %s after 35 s", lags)
 		}
 
 		time.Sleep(10 * time.Second)

@@ -241,10 +241,10 @@ func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
 		c.scrapeRepeatedly(6, true)
 		c.startOutage()
 		c.scrapeRepeatedly(6, true)
-		c.scrapeRepeatedly(6, false) // they share requests with rejected samples of their series
+		valid := c.scrapeRepeatedly(6, false) // they share requests with rejected samples of their series
 		c.useStrictReceiver()
 		time.Sleep(c.interval)
-		return nil
+		return valid
 	})
 	f("conflict begins in an outage", func(c *conflictRig) []int64 {
 		c.scrapeRepeatedly(2, false)

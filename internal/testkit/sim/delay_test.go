@@ -58,3 +58,16 @@ func TestPlannedChangesWithAFlakyReceiverDelayAndLoseNoSample(t *testing.T) {
 		return r.checkLaws()
 	})
 }
+
+func TestCrashesWithAFlakyReceiverLoseNoSample(t *testing.T) {
+	playSeeds(t, budget{seeds: 10, divisor: 4}, func(seed uint64) string {
+		r := newDeliveryRun(seed, func(c *DeliveryConfig) { c.Flaky = 0.05 })
+		for range 6 {
+			r.changeCluster()
+			r.runUpTo(r.random, 12*time.Second)
+		}
+
+		r.playOutage()
+		return r.FindLoss()
+	})
+}
