@@ -114,7 +114,7 @@ func (o *otelFixture) sendWithSDK() {
 	sales.Add(ctx, 3, metric.WithAttributes(attribute.String("item", "book")))
 	var r log.Record
 	r.SetTimestamp(time.Now())
-	r.SetBody(log.StringValue("sold"))
+	r.SetBody(attribute.StringValue("sold"))
 	logging.Logger("shop").Emit(ctx, r)
 	if err := errors.Join(tracing.Shutdown(ctx), metering.Shutdown(ctx), logging.Shutdown(ctx)); err != nil {
 		t.Errorf("flush the SDK: %v", err)

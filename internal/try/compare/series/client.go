@@ -30,7 +30,7 @@ func Probe(ctx context.Context, o compare.Options) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 
-	_, _, err := v1.NewAPI(tenantClient{Options: o}).Query(ctx, "vector(1)", time.Time{})
+	_, _, _, err := v1.NewAPI(tenantClient{Options: o}).Query(ctx, "vector(1)", time.Time{})
 	if err == nil {
 		return nil
 	}

@@ -259,7 +259,7 @@ func (c *tenantComparison) listValues(ctx context.Context, label string, scope s
 		matches = []string{scope.String()}
 	}
 
-	values, warnings, err := c.api.LabelValues(ctx, label, matches, c.Start, c.End)
+	values, warnings, _, err := c.api.LabelValues(ctx, label, matches, c.Start, c.End)
 	for _, v := range values {
 		list = append(list, string(v))
 	}

@@ -96,7 +96,7 @@ func (f *fetcher) fetch(ctx context.Context, scope selector.Selector, ours []*su
 func (f *fetcher) findReceiverCut(ctx context.Context, scope selector.Selector) (cut, bool) {
 	f.queries++
 	start, end := time.UnixMilli(f.window.start-f.history), time.UnixMilli(f.window.end)
-	sets, _, err := f.api.Series(ctx, []string{scope.String()}, start, end, v1.WithLimit(seriesPerQuery))
+	sets, _, _, err := f.api.Series(ctx, []string{scope.String()}, start, end, v1.WithLimit(seriesPerQuery))
 	if err != nil {
 		return cut{}, false
 	}
@@ -111,7 +111,7 @@ func (f *fetcher) findReceiverCut(ctx context.Context, scope selector.Selector) 
 func (f *fetcher) query(ctx context.Context, scope selector.Selector) error {
 	f.queries++
 	seconds := (f.window.end-f.window.start+f.history)/1000 + 1
-	result, warnings, err := f.api.Query(ctx, fmt.Sprintf("%s[%ds]", scope, seconds), time.UnixMilli(f.window.end))
+	result, warnings, _, err := f.api.Query(ctx, fmt.Sprintf("%s[%ds]", scope, seconds), time.UnixMilli(f.window.end))
 	if err := checkWarnings(warnings, err); err != nil {
 		return err
 	}
