@@ -138,7 +138,7 @@ func requestV2() writev2.Request {
 		}
 		return out
 	}
-	h1 := writev2.FromIntHistogram(7, integerHistogram)
+	h1 := writev2.FromIntHistogram(0, 7, integerHistogram)
 	h1.StartTimestamp = 3
 	req := writev2.Request{Timeseries: []writev2.TimeSeries{
 		{
@@ -152,7 +152,7 @@ func requestV2() writev2.Request {
 		},
 		{
 			LabelsRefs: refs("__name__", "h"),
-			Histograms: []writev2.Histogram{h1, writev2.FromFloatHistogram(8, integerHistogram.ToFloat(nil))},
+			Histograms: []writev2.Histogram{h1, writev2.FromFloatHistogram(0, 8, integerHistogram.ToFloat(nil))},
 		},
 	}}
 	req.Symbols = table.Symbols()
