@@ -69,6 +69,7 @@ var companions = map[string]string{
 	"no_proxy": "proxy_url: 'http://p/'", "proxy_connect_header": "proxy_url: 'http://p/'",
 	"secret_key_file": "-secret_key: ", "kubeconfig_file": "-api_server: ",
 	"sigv4.access_key": "secret_key: s", "sigv4.secret_key": "access_key: a", "sigv4.external_id": "role_arn: r",
+	"sigv4.session_name": "role_arn: r", "sigv4.tags": "role_arn: r",
 	"cloud": "sdk: {tenant_id: " + sampleUUID + "}", "scope": "sdk: {tenant_id: " + sampleUUID + "}",
 	"username": "password: p", "password": "username: u",
 }
@@ -96,7 +97,6 @@ func TestEveryPrometheusSettingIsConvertedOrReported(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	t.Setenv("AWS_REGION", region.Unknown) // Prometheus' loader looks up a missing region
 	const write = "remote_write: [{url: 'http://r/'}]\n"
 	job := func(c *config.Config) any { return c.ScrapeConfigs[0] }
 	sections := map[string]section{
@@ -282,6 +282,9 @@ func (s section) checkSettings(t *testing.T, path string, settings map[string]an
 		have := cmp.Or(got[joinPath(s.prefix, name)], got[joinPath(s.prefix, argumentNames.Replace(name))])
 		if name == "queue_config.retry_on_http_429" && !strings.Contains(shown, "retry_on_http_429") {
 			value = "true" // the one default that differs on purpose: see docs/migrate.md
+		}
+		if have == region.Unknown {
+			have = "" // both look it up when discovery runs
 		}
 		isToken := strings.HasPrefix(path, "bearer_token") && strings.HasPrefix(name, "authorization.")
 		if have != value && !isReported(r, name) && (!isToken || !isReported(r, path)) {

@@ -90,7 +90,7 @@ func startECS(t testing.TB, arguments string) *fuzzedRegistry {
 }
 
 func startMSK(t testing.TB, arguments string) *fuzzedRegistry {
-	const cluster = `{"clusterArn":"c","tags":{"a":"b"},"provisioned":{"currentBrokerSoftwareInfo":{"configurationRevision":1},
+	const cluster = `{"clusterType":"PROVISIONED","clusterArn":"c","tags":{"a":"b"},"provisioned":{"currentBrokerSoftwareInfo":{"configurationRevision":1},
 "openMonitoring":{"prometheus":{"jmxExporter":{"enabledInBroker":true},"nodeExporter":{"enabledInBroker":true}}}}}`
 	return startAWS(t, "msk", arguments, newRoute("/v2/clusters ", `{"clusterInfoList":[`+cluster+`]}`), newRoute("/v2/clusters/", `{"clusterInfo":`+cluster+`}`),
 		newRoute("/nodes", `{"nodeInfoList":[{"brokerNodeInfo":{"brokerId":1,"endpoints":["b"]}},{"controllerNodeInfo":{"endpoints":["c"]}}]}`))

@@ -1,8 +1,7 @@
 // Package region looks up the AWS region of this machine.
 //
-// Prometheus' AWS discovery looks up the region while its configuration is parsed, which may happen
-// on a machine that only validates it. Configurations are therefore parsed with the region Unknown,
-// and Late defers the lookup until they run.
+// Prometheus' AWS discovery ignores the configured profile when it looks up the region. Configurations
+// are therefore parsed with the region Unknown, and Late looks it up when they run.
 //
 // To avoid importing the large AWS discovery packages, this package accesses the Region field of
 // their configurations by reflection.
