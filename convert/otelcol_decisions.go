@@ -44,6 +44,12 @@ var omittedSettings = []decision{
 		text: tunesResources,
 	},
 	{
+		paths: clientPaths + ",exporter.otlphttp,exporter.prometheus_server,*.zipkin,receiver.*http",
+		names: "keepalive",
+		keys:  "enabled idle_timeout idle_conn_timeout max_idle_conns max_idle_conns_per_host",
+		text:  tunesResources,
+	},
+	{
 		paths: writerPaths,
 		names: "retry_on_failure",
 		keys:  "enabled initial_interval randomization_factor multiplier max_interval max_elapsed_time",
@@ -88,6 +94,8 @@ var omittedSettings = []decision{
 		text:  hasNoEffect,
 	},
 	{paths: "receiver.prometheus config *", names: "keep_dropped_targets", text: tunesResources},
+	{paths: "receiver.filelog", names: "skip_unmodified_files", text: tunesResources},
+	{paths: "processor.tail_sampling", names: "num_shards", text: tunesResources},
 	{paths: "receiver.kafka", names: "telemetry", text: "divvy has its own metrics"},
 	{paths: "processor.memory_limiter", names: "ballast_size_mib", text: tunesResources},
 	{
@@ -127,6 +135,7 @@ var rejectedSettings = []decision{
 		neutral: "false",
 	},
 
+	{paths: "auth.bearer", names: "retry_on_failure wait_for_token_file", neutral: "false", text: removeSetting},
 	{
 		paths: "auth.headers",
 		names: "additional_auth",
@@ -209,7 +218,12 @@ var rejectedSettings = []decision{
 		names: "*",
 		text:  "set the attribute with the processor resource",
 	},
+	{paths: "processor.transform *", names: "shared_cache", neutral: "false", text: "put the statements into one group"},
 
+	{paths: "storage.file", names: "max_size", neutral: "0", text: removeSetting},
+
+	{paths: "receiver.journald", names: "include_log_record_original", neutral: "false", text: removeSetting},
+	{paths: "receiver.syslog tcp,receiver.tcplog", names: "max_connections connection_idle_timeout", text: removeSetting},
 	{paths: "receiver.jaeger", names: "remote_sampling", text: "serve the sampling strategies with Jaeger"},
 	{paths: "receiver.kafka *", names: "exclude_topic", text: "use exclude_topics"},
 	{paths: "receiver.filelog,receiver.journald,receiver.syslog,receiver.tcplog", names: "id type output", text: removeSetting},

@@ -29,7 +29,7 @@ func TestContribCollectorReceivesTheSameData(t *testing.T) {
 	}
 
 	const (
-		host     = `hostmetrics: {collection_interval: 1s, root_path: "${env:DATA}/host", scrapers: {cpu: , memory: , load: , disk: , network: , paging: }}`
+		host     = `hostmetrics: {collection_interval: 1s, root_path: "${env:DATA}/host", scrapers: {cpu: {metrics: {system.cpu.time: {attributes: [cpu, state]}, system.cpu.logical.count: {enabled: true}}}, memory: , load: , disk: , network: , paging: }}`
 		liveHost = `hostmetrics: {collection_interval: 1s, scrapers: {filesystem: {include_virtual_filesystems: true, include_mount_points: {match_type: strict, mount_points: [/]}}}}`
 		journald = `journald: {directory: "${env:DIR}", start_at: beginning, units: [cart], priority: info}`
 		kubelet  = `kubeletstats: {collection_interval: 1s, auth_type: none, endpoint: "http://${env:HOST}:20255", metric_groups: [node, pod, container, volume], extra_metadata_labels: [container.id]}`

@@ -1,6 +1,7 @@
 package otelcol
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -80,6 +81,8 @@ func parseSize(v any, unit units.Base2Bytes) (any, error) {
 // negativeAsZero converts a negative cache size to 0, which means no limit. Upstream would use a
 // nil cache.
 func negativeAsZero(v any) (any, error) { return max(v.(int64), 0), nil }
+
+func zeroAsOne(v any) (any, error) { return cmp.Or(v.(int64), 1), nil }
 
 // toList wraps a value in a list.
 func toList(v any) (any, error) { return []any{v}, nil }

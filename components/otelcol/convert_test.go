@@ -95,3 +95,14 @@ func flattenConfig(t *testing.T, cfg any) map[string]string {
 	}
 	return flat
 }
+
+func TestTopNOfZeroReadsOneFile(t *testing.T) {
+	cfg := decodeBlock(t, indexKinds()["otelcol.receiver.filelog"], []byte(`otelcol.receiver.filelog "x" {
+		include = ["*.log"]
+		ordering_criteria { top_n = 0 }
+		output { }
+	}`))
+	if got := flattenConfig(t, cfg)["ordering_criteria::top_n"]; got != "1" {
+		t.Errorf("top_n is %q upstream, where 0 means all files", got)
+	}
+}

@@ -50,6 +50,8 @@ var exceptions = map[string]exception{
 	"confighttp.ServerConfig.read_header_timeout":   {defaultValue: "1m"},
 	"confighttp.ServerConfig.write_timeout":         {defaultValue: "30s"},
 	"confighttp.ServerConfig.keep_alives_enabled":   {defaultValue: true},
+	"confighttp.ServerConfig.keepalive":             {hidden: true}, // another form of Alloy's arguments
+	"confighttp.ClientConfig.keepalive":             {hidden: true},
 	"confighttp.ServerConfig.auth":                  {typ: reflect.TypeFor[Handler](), convert: toAuthConfig},
 	"configtls.ClientConfig.server_name_override":   {name: "server_name"},
 	"configtls.TPMConfig.auth":                      {typ: secretType},
@@ -84,6 +86,17 @@ var exceptions = map[string]exception{
 	"filterprocessor.Config.profiles":           {hidden: true},
 	"filterprocessor.Config.profile_conditions": {hidden: true},
 	"otlphttpexporter.Config.profiles_endpoint": {hidden: true},
+
+	// Alloy lacks these, and they are not tested with divvy's listeners, storage and reloads
+	"bearertokenauthextension.Config.retry_on_failure":    {hidden: true},
+	"bearertokenauthextension.Config.wait_for_token_file": {hidden: true},
+	"common.ContextStatements.shared_cache":               {hidden: true},
+	"fileconsumer.Config.skip_unmodified_files":           {hidden: true},
+	"filestorage.Config.max_size":                         {hidden: true},
+	"journald.Config.include_log_record_original":         {hidden: true},
+	"tailsamplingprocessor.Config.num_shards":             {hidden: true},
+	"tcp.BaseConfig.connection_idle_timeout":              {hidden: true},
+	"tcp.BaseConfig.max_connections":                      {hidden: true},
 
 	// specific to one component
 	"otlpreceiver.Config.protocols":                {hoisted: true},
@@ -154,6 +167,7 @@ var exceptions = map[string]exception{
 	"headerssetterextension.HeaderConfig.value":         {typ: secretType},
 	"headerssetterextension.HeaderConfig.default_value": {typ: secretType},
 	"headerssetterextension.HeaderConfig.action":        {defaultValue: "upsert"},
+	"matcher.OrderingCriteria.top_n":                    {convert: zeroAsOne}, // upstream would read all files
 	"matcher.Sort.ascending":                            {defaultValue: true},
 	"fileconsumer.HeaderConfig.metadata_operators":      {typ: objectListType},
 	"jaegerreceiver.Config.remote_sampling":             {hidden: true},

@@ -155,6 +155,7 @@ func listReceiverKinds() []*kind {
 			name:           "otelcol.receiver.hostmetrics",
 			factory:        adaptFactory(otelreceiver.HostMetrics),
 			describeConfig: describeHostMetrics,
+			adjust:         keepCPUDefaults,
 			traits:         trait.OnlyReads,
 			compiles:       true,
 			isClient:       true,
@@ -202,15 +203,16 @@ func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory { return f() }
 }
 
-// adaptLogFactory is adaptFactory for log receivers. It enables the upstream feature gates for two
-// documented arguments, and for forwarding a line before its position is saved.
+// adaptLogFactory is adaptFactory for log receivers. It also sets their upstream feature gates.
 func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory {
-		gates := []string{
-			"filelog.allowFileDeletion", "filelog.allowHeaderMetadataParsing", "stanza.synchronousLogEmitter",
+		gates := map[string]bool{
+			"filelog.allowHeaderMetadataParsing": true,  // for a documented argument
+			"stanza.synchronousLogEmitter":       true,  // forwards a line before its position is saved
+			"filelog.protobufCheckpointEncoding": false, // keeps the format of released builds
 		}
-		for _, gate := range gates {
-			if err := featuregate.GlobalRegistry().Set(gate, true); err != nil {
+		for gate, isEnabled := range gates {
+			if err := featuregate.GlobalRegistry().Set(gate, isEnabled); err != nil {
 				panic("BUG: " + err.Error())
 			}
 		}

@@ -41,3 +41,22 @@ func describeHostMetrics() reflect.Type {
 		{Name: "Scrapers", Type: reflect.StructOf(scrapers), Tag: `mapstructure:"scrapers"`},
 	})
 }
+
+// keepCPUDefaults gives the scraper cpu the defaults of divvy's released builds. Since v0.157.0, the
+// Collector sums the series of all CPUs, and adds their count.
+func keepCPUDefaults(m values) {
+	scrapers, _ := m["scrapers"].(values)
+	if scrapers["cpu"] == nil {
+		return
+	}
+
+	setDefault := func(metric, key string, value any) {
+		settings := ensureSection(scrapers, []string{"cpu", "metrics", metric})
+		if settings[key] == nil {
+			settings[key] = value
+		}
+	}
+	setDefault("system.cpu.time", "attributes", []any{"cpu", "state"})
+	setDefault("system.cpu.utilization", "attributes", []any{"cpu", "state"})
+	setDefault("system.cpu.logical.count", "enabled", false)
+}

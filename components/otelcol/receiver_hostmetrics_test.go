@@ -57,6 +57,23 @@ func TestHostMetricsFollowAReload(t *testing.T) {
 	b.awaitTexts("system.memory.usage", "system.memory.utilization")
 }
 
+func TestHostMetricsKeepASeriesForEachCPU(t *testing.T) {
+	b := newBackend(t)
+	configure := func(metrics string) string {
+		return b.buildConfig("", "", `otelcol.receiver.hostmetrics "x" {
+			initial_delay = "0s"; scrapers { cpu { `+metrics+` } }; output { metrics = OUT } }`)
+	}
+
+	n := startNode(t, t.TempDir(), configure(""))
+	b.awaitTexts("system.cpu.time", "cpu0")
+	if got := fmt.Sprint(b.list()); strings.Contains(got, "system.cpu.logical.count") {
+		t.Errorf("a disabled metric has arrived: %s", got)
+	}
+
+	n.load(configure(`metrics = {"system.cpu.logical.count" = {enabled = true}}`))
+	b.awaitTexts("system.cpu.logical.count")
+}
+
 func TestRootPathIsCheckedOnlyAtTheStartAndMayChange(t *testing.T) {
 	b := newBackend(t)
 	configure := func(root string) string {

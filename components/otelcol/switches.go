@@ -27,7 +27,7 @@ func convertSwitches(t reflect.Type, path []string) func(any) (any, error) {
 			if err := checkSwitch(t, name, switches[name]); err != nil {
 				return nil, kinds.Mistake{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}
 			}
-			converted[name] = switches[name]
+			maps.Copy(ensureSection(converted, []string{name}), switches[name]) // a copy can take defaults
 		}
 		return converted, nil
 	}

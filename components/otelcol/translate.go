@@ -188,7 +188,7 @@ func (k *kind) decodeConfig(m values) (component.Config, error) {
 		return nil, err
 	}
 
-	if c, ok := cfg.(*attributesprocessor.Config); ok && len(c.Actions) == 0 {
+	if c, ok := cfg.(*attributesprocessor.Config); ok && len(c.Settings.Actions) == 0 {
 		return cfg, nil // a no-op processor, as Grafana's chart configures it
 	}
 	return cfg, confmap.Validate(cfg)

@@ -25,7 +25,7 @@ receivers:
     collection_interval: 30s
     scrapers:
       cpu:
-        metrics: {system.cpu.utilization: {enabled: true}, system.cpu.time: {attributes: [state]}}
+        metrics: {system.cpu.utilization: {enabled: true, attributes: [state]}, system.cpu.logical.count: {enabled: true}, system.cpu.time: {attributes: [state]}}
       memory:
       filesystem:
         exclude_mount_points: {mount_points: [/dev/*, /proc/*], match_type: regexp}

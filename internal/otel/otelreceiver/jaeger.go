@@ -64,11 +64,11 @@ func (r *jaegerReceiver) Start(ctx context.Context, host component.Host) error {
 	r.Servers.Start(ctx, host)
 
 	errs := []error{
-		r.serveAgent(r.cfg.ThriftBinaryUDP.Get(), "udp_thrift_binary", binaryThrift),
-		r.serveAgent(r.cfg.ThriftCompactUDP.Get(), "udp_thrift_compact", compactThrift),
+		r.serveAgent(r.cfg.Protocols.ThriftBinaryUDP.Get(), "udp_thrift_binary", binaryThrift),
+		r.serveAgent(r.cfg.Protocols.ThriftCompactUDP.Get(), "udp_thrift_compact", compactThrift),
 	}
 
-	if cfg := r.cfg.ThriftHTTP.Get(); cfg != nil {
+	if cfg := r.cfg.Protocols.ThriftHTTP.Get(); cfg != nil {
 		estimate := func(*http.Request) func([]byte) (int, error) { return estimateBinaryThrift(thrift.STRUCT) }
 		handler := admitRequests(&r.Servers, estimate, http.HandlerFunc(r.library.HandleThriftHTTPBatch))
 		mux := http.NewServeMux()
@@ -76,7 +76,7 @@ func (r *jaegerReceiver) Start(ctx context.Context, host component.Host) error {
 		errs = append(errs, r.ServeHTTP(cfg, mux))
 	}
 
-	if cfg := r.cfg.GRPC.Get(); cfg != nil {
+	if cfg := r.cfg.Protocols.GRPC.Get(); cfg != nil {
 		method := otelserver.Method{Name: "/jaeger.api_v2.CollectorService/PostSpans", Handle: r.postSpans}
 		errs = append(errs, r.ServeGRPC(cfg, method))
 	}
@@ -117,16 +117,16 @@ func (r *jaegerReceiver) serveAgent(
 	logLimit := &rate.Sometimes{Interval: time.Minute}
 	socket := listener.PacketConfig{
 		Address:    listener.Address{Network: "udp", Address: cfg.Endpoint, Server: transport},
-		ReadBuffer: cfg.SocketBufferSize,
-		Queue:      cfg.QueueSize,
-		Workers:    cfg.Workers,
+		ReadBuffer: cfg.ServerConfigUDP.SocketBufferSize,
+		Queue:      cfg.ServerConfigUDP.QueueSize,
+		Workers:    cfg.ServerConfigUDP.Workers,
 	}
 
 	return r.ServePackets(socket, func(_ net.PacketConn, data []byte, from net.Addr) {
 		reserved := r.Memory().ReserveForRequest()
 		defer reserved.Release()
 
-		traces, err := decodeAgentBatch(protocol, data, cfg.MaxPacketSize, &reserved)
+		traces, err := decodeAgentBatch(protocol, data, cfg.ServerConfigUDP.MaxPacketSize, &reserved)
 		r.CountMessage(from, err)
 		if err == nil {
 			ctx := report.StartTracesOp(r.WorkContext())
