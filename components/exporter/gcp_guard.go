@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/prometheus-community/stackdriver_exporter/utils"
 	"google.golang.org/api/monitoring/v3"
 )
 
@@ -61,8 +61,11 @@ func checkGCPResponse(body []byte) error {
 	return nil
 }
 
+// gcpNamePattern matches the metric types from which the library can derive a name.
+var gcpNamePattern = regexp.MustCompile(`[a-zA-Z0-9]`)
+
 func checkGCPSeries(s *monitoring.TimeSeries) error {
-	if s.Metric == nil || s.Resource == nil || len(s.Points) == 0 || utils.NormalizeMetricName(s.Metric.Type) == "" {
+	if s.Metric == nil || s.Resource == nil || len(s.Points) == 0 || !gcpNamePattern.MatchString(s.Metric.Type) {
 		return errors.New("a series has no metric, resource or points")
 	}
 

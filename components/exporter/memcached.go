@@ -49,7 +49,8 @@ func openMemcached(env component.Env, a memcachedArguments) (*source, error) {
 		log = slog.New(memcachedLogHandler{log.Handler(), a})
 	}
 
-	collector := exporter.New(a.Address, a.Timeout, log, tlsConfig)
+	const withSlabMetrics = true
+	collector := exporter.New(a.Address, a.Timeout, log, tlsConfig, withSlabMetrics)
 	return &source{instance: a.Address, metrics: newMetricsHandler("memcached_exporter", collector)}, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/google/cadvisor/cache/memory"
@@ -178,13 +179,14 @@ func stopManager(m manager.Manager) error {
 	defer container.ClearContainerHandlerFactories()
 	err := m.Stop()
 
-	containers := exposeField(m, "containers")
+	table := exposeField(m, "containers").Addr().Interface()
+	containers := exposeField(table, "m").Addr().Interface().(*sync.Map)
+
 	stopped := map[any]bool{} // a container may have several names
-	for _, key := range containers.MapKeys() {
-		c := containers.MapIndex(key).Interface().(interface{ Stop() error })
+	for _, c := range containers.Range {
 		if !stopped[c] {
 			stopped[c] = true
-			err = errors.Join(err, c.Stop())
+			err = errors.Join(err, c.(interface{ Stop() error }).Stop())
 		}
 	}
 	return err

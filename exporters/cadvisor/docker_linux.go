@@ -15,6 +15,7 @@ import (
 	"github.com/google/cadvisor/container/libcontainer"
 	v1 "github.com/google/cadvisor/info/v1"
 	"github.com/google/cadvisor/watcher"
+	moby "github.com/moby/moby/client"
 )
 
 const inspectTimeout = 10 * time.Second
@@ -50,11 +51,12 @@ func newStoragelessHandler(name string, envPrefixes []string, inHostNamespace bo
 	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
 	id := utils.ContainerNameToId(name)
-	c, err := client.ContainerInspect(ctx, id)
+	inspected, err := client.ContainerInspect(ctx, id, moby.ContainerInspectOptions{})
 	if err != nil {
 		return nil, err
 	}
 
+	c := inspected.Container
 	kinds = common.RemoveNetMetrics(kinds, c.HostConfig.NetworkMode.IsContainer())
 	h := &storagelessHandler{
 		reference: v1.ContainerReference{

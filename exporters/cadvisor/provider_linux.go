@@ -1,6 +1,7 @@
 package cadvisor
 
 import (
+	"cmp"
 	"maps"
 	"sync/atomic"
 	"unicode/utf8"
@@ -26,9 +27,26 @@ func (p *provider) GetMachineInfo() (*v1.MachineInfo, error) { return p.load().G
 func (p *provider) GetRequestedContainersInfo(name string, options v2.RequestOptions) (map[string]*v1.ContainerInfo, error) {
 	all, err := p.load().GetRequestedContainersInfo(name, options)
 	maps.DeleteFunc(all, func(name string, c *v1.ContainerInfo) bool { return c == nil || !utf8.ValidString(name) })
+	for _, c := range all {
+		keepReleasedValues(c)
+	}
+
 	if err != nil && len(all) > 0 {
 		klog.Warningf("cannot read some containers: %v", err)
 		return all, nil
 	}
 	return all, err
+}
+
+// keepReleasedValues gives two metrics the values that users' alerts know from divvy's released builds.
+// container_start_time_seconds is the time of creation, and container_health_state is 0, not -1,
+// without a health check.
+func keepReleasedValues(c *v1.ContainerInfo) {
+	c.Spec.StartTime = c.Spec.CreationTime
+
+	for i, cached := range c.Stats {
+		stats := *cached
+		stats.Health.Status = cmp.Or(stats.Health.Status, "none")
+		c.Stats[i] = &stats
+	}
 }

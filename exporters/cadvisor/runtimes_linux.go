@@ -19,6 +19,7 @@ import (
 	"github.com/google/cadvisor/fs"
 	v1 "github.com/google/cadvisor/info/v1"
 	"github.com/google/cadvisor/watcher"
+	moby "github.com/moby/moby/client"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
@@ -69,7 +70,7 @@ type probe func(context.Context) error
 func probeDocker(ctx context.Context) error {
 	client, err := docker.Client()
 	if err == nil {
-		_, err = client.Ping(ctx)
+		_, err = client.Ping(ctx, moby.PingOptions{})
 	}
 	return err
 }
