@@ -14,12 +14,12 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// A restartedManager has one container, which was restarted and has no health check.
-type restartedManager struct{ manager.Manager }
+// A restartedContainer is a manager with one such container, which has no health check.
+type restartedContainer struct{ manager.Manager }
 
-func (restartedManager) GetVersionInfo() (*v1.VersionInfo, error) { return &v1.VersionInfo{}, nil }
+func (restartedContainer) GetVersionInfo() (*v1.VersionInfo, error) { return &v1.VersionInfo{}, nil }
 
-func (restartedManager) GetRequestedContainersInfo(string, v2.RequestOptions) (map[string]*v1.ContainerInfo, error) {
+func (restartedContainer) GetRequestedContainersInfo(string, v2.RequestOptions) (map[string]*v1.ContainerInfo, error) {
 	c := &v1.ContainerInfo{Stats: []*v1.ContainerStats{{}}}
 	c.Name = "/web"
 	c.Spec.CreationTime = time.Unix(100, 0)
@@ -29,7 +29,7 @@ func (restartedManager) GetRequestedContainersInfo(string, v2.RequestOptions) (m
 
 func TestStartTimeAndHealthKeepTheirReleasedValues(t *testing.T) {
 	var p provider
-	p.current.Store(new(manager.Manager(restartedManager{})))
+	p.current.Store(new(manager.Manager(restartedContainer{})))
 	collector := metrics.NewPrometheusCollector(&p, nil, nil, clock.RealClock{}, v2.RequestOptions{})
 
 	page, err := testutil.CollectAndFormat(collector, expfmt.TypeTextPlain, "container_start_time_seconds", "container_health_state")
