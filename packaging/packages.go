@@ -34,7 +34,7 @@ func (r *Release) writePackage(b Binary, format string) error {
 	}
 
 	// GitHub would rename a file with the tilde of a release candidate, which SHA256SUMS then lacks.
-	name := strings.ReplaceAll(packager.ConventionalFileName(info), "~", "-")
+	name := strings.ReplaceAll(packager.ConventionalFileName(info), "~", ".")
 	out, err := os.Create(filepath.Join(r.Out, name))
 	if err != nil {
 		return err
