@@ -83,7 +83,7 @@ func runTargets(step, reportPath string) error {
 	targets := strings.Split(step, "+")
 	errs := make([]error, len(targets))
 
-	var laterOutput bytes.Buffer
+	var laterOutput heldOutput
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for i := 1; i < len(targets); i++ {
@@ -92,10 +92,35 @@ func runTargets(step, reportPath string) error {
 	})
 
 	errs[0] = makeTarget(os.Stdout, targets[0])
-	wg.Wait()
+	laterOutput.release()
 
-	fmt.Print(&laterOutput)
+	wg.Wait()
 	return errors.Join(errs...)
+}
+
+// A heldOutput writes to the standard output once it is released.
+type heldOutput struct {
+	mu         sync.Mutex // serialises the writes
+	held       bytes.Buffer
+	isReleased bool
+}
+
+func (o *heldOutput) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	if o.isReleased {
+		return os.Stdout.Write(p)
+	}
+	return o.held.Write(p)
+}
+
+func (o *heldOutput) release() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	fmt.Print(&o.held)
+	o.isReleased = true
 }
 
 // saveReport passes a report to "ci steps", if that has started this process.
