@@ -63,7 +63,7 @@ func newFlowCluster(t *testing.T) *flowCluster {
 	t.Cleanup(func() { server.Close() })
 	for i, name := range []string{"a", "b"} {
 		d := c.node(name)
-		d.env = append(d.env, "LOG="+d.path("app.log"), fmt.Sprint("PORT=500", i))
+		d.env = append(d.env, "LOG="+d.path("app.log"), fmt.Sprint("PORT=260", i))
 		d.configure(c.formatConfig())
 		c.appendLines(name, "info\ninfo\ninfo\ndebug\n", 10)
 	}

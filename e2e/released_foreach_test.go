@@ -35,12 +35,12 @@ var foreachCases = []storageCase{
 // confuse their position with their order by name.
 var foreachCustomers = []struct {
 	name  string
-	port  int
+	port  int // less 20000; it is part of the hashed names in the archives
 	lines int // that the first program reads
 }{
-	{"cinema", 23501, 1},
-	{"airline", 23502, 2},
-	{"bakery", 23503, 3},
+	{"cinema", 3501, 1},
+	{"airline", 3502, 2},
+	{"bakery", 3503, 3},
 }
 
 // readCustomerLines is the sum of the lines of foreachCustomers.
@@ -91,12 +91,12 @@ func listCustomerPaths(path string) (paths []string) {
 // newForeachCase returns a case in which each customer has the pipeline of g, with a backlog in the
 // named queue. Each backlog must arrive with the login and the tenant of its customer.
 func newForeachCase(name, queueName string, g storedSignal) storageCase {
-	ownPort := strings.NewReplacer(`":23500"`, `string.format(":%d", customer.port)`, "23500", "customer.port")
+	ownPort := strings.NewReplacer(`":23500"`, `string.format(":%d", 20000 + customer.port)`, "23500", "20000 + customer.port")
 	config := formatCustomerLoop(ownPort.Replace(g.input) + g.output)
 
 	push := func(s *storageFixture, seconds ...int) {
 		for _, c := range foreachCustomers {
-			s.inputPort = c.port
+			s.inputPort = 20000 + c.port
 			g.push(s, listItems([]string{c.name}, "orders", seconds...)...)
 		}
 	}

@@ -129,6 +129,14 @@ func writeRemoteConfigCache(s *storageFixture) {
 // prepareRemoteConfigOutage starts a server that returns no configuration, and checks at the
 // end of the test that divvy has sent the stored ID and hash.
 func prepareRemoteConfigOutage(s *storageFixture) {
+	// The configurations in the archives name well-known ports, which may be in use here.
+	freePorts := strings.NewReplacer(":3100", ":23100", "= 3500", "= 23500")
+	for _, name := range s.findFiles("remotecfg/*.json") {
+		text, err := os.ReadFile(name)
+		s.must(err)
+		s.must(os.WriteFile(name, []byte(freePorts.Replace(string(text))), 0o644))
+	}
+
 	var seed struct{ UID string }
 	text, err := os.ReadFile(filepath.Join(s.storage, "alloy_seed.json"))
 	s.must(err)
