@@ -87,7 +87,7 @@ EXTENSION = $(if $(shell command -v npm),editors/vscode)
 # All packaged files get the time of the commit, so that packages are reproducible.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy -repository '$(REPOSITORY)'
 
-# Each platform adds over 3 GB to the build cache. CLEAR_CACHE=1 empties it after each.
+# Each platform adds about 3 GB to the build cache. CLEAR_CACHE=1 empties it after each.
 release: build ## packages, archives, the image, the chart and the extension for VS Code in dist; see docs/install.md
 	@./.ci/version $$(git tag --points-at HEAD 'v[0-9]*' 2>/dev/null) >/dev/null
 	$(if $(EXTENSION),cd $(EXTENSION) && npm ci --ignore-scripts --no-audit --no-fund,@echo "npm is missing; the extension for VS Code is left out")

@@ -22,7 +22,7 @@ var buildMu sync.Mutex
 
 // buildProgram returns the path of a program, and builds it if it is missing or
 // outdated. A failed build fails the test. make builds all programs before the
-// first test, so that no compiler runs while slots are counted.
+// first test, so that these builds do not delay scrapes.
 func buildProgram(t *testing.T, target string) string {
 	t.Helper()
 	requireBinary(t)

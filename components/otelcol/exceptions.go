@@ -87,7 +87,7 @@ var exceptions = map[string]exception{
 	"filterprocessor.Config.profile_conditions": {hidden: true},
 	"otlphttpexporter.Config.profiles_endpoint": {hidden: true},
 
-	// Alloy lacks these, and they are not tested with divvy's listeners, storage and reloads
+	// these are not tested with divvy's listeners, storage and reloads
 	"bearertokenauthextension.Config.retry_on_failure":    {hidden: true},
 	"bearertokenauthextension.Config.wait_for_token_file": {hidden: true},
 	"common.ContextStatements.shared_cache":               {hidden: true},
