@@ -152,8 +152,7 @@ func (k *kind) evaluateBlock(path []string, text string) (any, error) {
 	if k.adjust != nil {
 		k.adjust(m)
 	}
-	cfg := k.factory().CreateDefaultConfig()
-	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
+	return k.unmarshalConfig(m)
 }
 
 // defaultValue returns the upstream value of f when its block is present and empty.
