@@ -51,7 +51,7 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 
 # In A+B+C, B and then C use the CPU time that the tests of A leave while they wait.
 TEST_STEPS = format build promises+unit
-CI_STEPS   = programs+package+api slots kube+mixin+chart+race ui+lint e2e+unit-rest
+CI_STEPS   = programs slots+lint kube+package+api+mixin+chart ui+race e2e+unit-rest
 
 test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

@@ -91,7 +91,7 @@ manifests: build $(HELM) ## rewrite deploy/kubernetes from the chart
 # Slot in their names, and API servers need so much CPU time that they would delay scrapes.
 # A node uses about 5 % of a core in its first half minute, which limits -at-once.
 
-slots: .cache/ci programs ## the tests that count slots, with the machine to themselves
+slots: .cache/ci programs ## the tests that count slots
 	@$(E2E) -run Slot -skip 'Kubernetes|$(PROMISED)' -timeout 15m -at-once 9
 	@$(E2E) -run '^TestKubernetesChangesCostNoSlot$$' -timeout 15m -at-once 7
 
