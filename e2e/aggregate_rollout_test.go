@@ -43,7 +43,10 @@ func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
 // Release 0.4.0 puts counters into other shards, so their baselines have to move in both directions.
 func TestAggregatesAreExactThroughARollbackAnUpgradeAndAStop(t *testing.T) {
 	long.Require(t)
-	old := buildRelease(t, release040)
+	forEachRelease(t, release040, checkAggregatesThroughRollback)
+}
+
+func checkAggregatesThroughRollback(t *testing.T, old release) {
 	t.Parallel()
 
 	a := newAggregateCluster(t, quickTiming)
@@ -53,7 +56,7 @@ func TestAggregatesAreExactThroughARollbackAnUpgradeAndAStop(t *testing.T) {
 		a.checkWrites(writePeriod{write, write})
 	}
 
-	for _, program := range []string{old, ""} {
+	for _, program := range []string{old.program, ""} {
 		for _, name := range aggregateNodes {
 			a.node(name).program = program
 			a.restartNode(name)
