@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 )
 
 // A testCollector is a Collector on a free port, in a directory of its own.
@@ -119,6 +121,7 @@ func get(t *testing.T, client *http.Client, url string) (int, string) {
 }
 
 func TestEndpointsRespond(t *testing.T) {
+	integration.RequireLinux(t, "/proc")
 	c := startCollector(t, "prometheus.exporter.self \"me\" { }\n")
 	f := func(path string, status int, parts ...string) {
 		t.Helper()

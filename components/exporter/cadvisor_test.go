@@ -36,6 +36,7 @@ func readTotalAlloc() uint64 {
 
 // The state that one cAdvisor instance leaves behind does not break the next.
 func TestCadvisorExportsCgroupMetrics(t *testing.T) {
+	integration.RequireLinux(t, "cgroups")
 	integration.Require(t, "root and cgroups")
 	if os.Getuid() != 0 {
 		t.Skip("cAdvisor wants to be root")

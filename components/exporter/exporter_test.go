@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -168,6 +169,7 @@ func TestStopAbandonsHungSource(t *testing.T) {
 }
 
 func TestUnixServesTextFiles(t *testing.T) {
+	integration.RequireLinux(t, "the collectors of node_exporter")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.prom"), []byte("backup_done 1\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -180,6 +182,7 @@ func TestUnixServesTextFiles(t *testing.T) {
 }
 
 func TestUnixCountsProcessesByDefault(t *testing.T) {
+	integration.RequireLinux(t, "the collectors of node_exporter")
 	startExporter(t, Unix(), "").scrape("", "node_processes_pids ", "node_processes_threads ", "node_processes_state{")
 }
 

@@ -5,10 +5,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 )
 
 // Processes are reported in groups, even if their name is not valid UTF-8.
 func TestProcessExportsGroupMetrics(t *testing.T) {
+	integration.RequireLinux(t, "/proc")
 	sleep := findProgram(t, "sleep", "coreutils")
 	dir := t.TempDir()
 	for _, name := range []string{"nap", "gr\xfc\xdfe"} {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -40,6 +41,7 @@ func (n *node) awaitSent(id string, want int64) {
 }
 
 func TestHostMetricsFollowAReload(t *testing.T) {
+	integration.RequireLinux(t, "/proc")
 	b := newBackend(t)
 	configure := func(scrapers string) string {
 		return b.buildConfig("", "", `otelcol.receiver.hostmetrics "x" {
@@ -58,6 +60,7 @@ func TestHostMetricsFollowAReload(t *testing.T) {
 }
 
 func TestHostMetricsKeepASeriesForEachCPU(t *testing.T) {
+	integration.RequireLinux(t, "/proc")
 	b := newBackend(t)
 	configure := func(metrics string) string {
 		return b.buildConfig("", "", `otelcol.receiver.hostmetrics "x" {
@@ -75,6 +78,7 @@ func TestHostMetricsKeepASeriesForEachCPU(t *testing.T) {
 }
 
 func TestRootPathIsCheckedOnlyAtTheStartAndMayChange(t *testing.T) {
+	integration.RequireLinux(t, "/proc")
 	b := newBackend(t)
 	configure := func(root string) string {
 		return b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.hostmetrics "x" {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 )
 
@@ -203,6 +204,7 @@ func TestClosedConnectionsAreRedialled(t *testing.T) {
 
 // A server may reject a request without reading it.
 func TestEarlyResponseStopsSending(t *testing.T) {
+	integration.RequireLinux(t, "reading a socket during a write")
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		ends := make(chan struct{})
 		client := newTestClient(t, scheme, func(w http.ResponseWriter, _ *http.Request) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
@@ -183,6 +184,7 @@ func (s *simulation) changeNeighbours() {
 // Under random faults of the files, the process and the receiver, each selected file delivers each
 // line once, the lines of a log are in order, and no other file is read.
 func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
+	integration.RequireLinux(t, "the present names of open files")
 	seeds := uint64(long.Pick(450, 2000))
 	if long.IsShort(t) {
 		seeds = 30

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
+	"github.com/divvy-collector/divvy/internal/testkit/integration"
 )
 
 // expectFiles waits until every file is identified, and compares the number of lines by file name.
@@ -31,6 +32,7 @@ func (r *fixture) expectFiles(want map[string]int) {
 
 // Each change follows 200 delivered lines of app.log, while the Tailer runs and while it is stopped.
 func TestContentDecidesWhereAFileIsRead(t *testing.T) {
+	integration.RequireLinux(t, "the present names of open files")
 	type counts = map[string]int
 	f := func(name string, change func(*fixture), want counts, others ...string) {
 		t.Helper()
