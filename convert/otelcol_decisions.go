@@ -95,7 +95,6 @@ var omittedSettings = []decision{
 	},
 	{paths: "receiver.prometheus config *", names: "keep_dropped_targets", text: tunesResources},
 	{paths: "receiver.filelog", names: "skip_unmodified_files", text: tunesResources},
-	{paths: "processor.tail_sampling", names: "num_shards", text: tunesResources},
 	{paths: "receiver.kafka", names: "telemetry", text: "divvy has its own metrics"},
 	{paths: "processor.memory_limiter", names: "ballast_size_mib", text: tunesResources},
 	{
@@ -218,7 +217,6 @@ var rejectedSettings = []decision{
 		names: "*",
 		text:  "set the attribute with the processor resource",
 	},
-	{paths: "processor.transform *", names: "shared_cache", neutral: "false", text: "put the statements into one group"},
 
 	{paths: "storage.file", names: "max_size", neutral: "0", text: removeSetting},
 

@@ -90,11 +90,9 @@ var exceptions = map[string]exception{
 	// these are not tested with divvy's listeners, storage and reloads
 	"bearertokenauthextension.Config.retry_on_failure":    {hidden: true},
 	"bearertokenauthextension.Config.wait_for_token_file": {hidden: true},
-	"common.ContextStatements.shared_cache":               {hidden: true},
 	"fileconsumer.Config.skip_unmodified_files":           {hidden: true},
 	"filestorage.Config.max_size":                         {hidden: true},
 	"journald.Config.include_log_record_original":         {hidden: true},
-	"tailsamplingprocessor.Config.num_shards":             {hidden: true},
 	"tcp.BaseConfig.connection_idle_timeout":              {hidden: true},
 	"tcp.BaseConfig.max_connections":                      {hidden: true},
 

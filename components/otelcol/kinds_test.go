@@ -110,6 +110,8 @@ func TestProcessorsAndConnectorsTransformData(t *testing.T) {
 		"traces", checkoutTrace, attributeJSON("k8s.cluster.uid", "test"), attributeJSON("k8s.node.uid", "prod"))
 	f("processor.discovery", `targets = [{"__address__" = "127.0.0.1:80", "team" = "a"}]`, "traces", checkoutTrace, attributeJSON("host.id", "h1")+","+attributeJSON("team", "a")+"]")
 	f("processor.attributes", "", "traces", checkoutTrace, attributeJSON("card", "4111"))
+	f("processor.transform", `error_mode = "propagate"; statements { trace = ["set(span.attributes[\"kind\"], \"text\") where Int(span.name) == nil"] }`,
+		"traces", checkoutTrace, attributeJSON("kind", "text"))
 	f("processor.transform", `trace_statements { context = "span"; statements = ["set(name, \"a\")"] }; statements { trace = ["set(span.name, Concat([span.name, \"b\"], \"\"))"] }`,
 		"traces", checkoutTrace, `"name":"ab"`)
 	f("processor.redaction", `allow_all_keys = true; blocked_values = ["4[0-9]+"]`, "traces", checkoutTrace, attributeJSON("card", "****"))
