@@ -61,6 +61,7 @@ func checkAggregatesThroughRollback(t *testing.T, old release) {
 			a.node(name).program = program
 			a.restartNode(name)
 		}
+		a.includesCut = program != "" && old.commit == release040
 		checkNextWrite()
 	}
 	a.checkOutputsMatch()
