@@ -266,7 +266,7 @@ func TestStalledNodeReportsNoMissingPeers(t *testing.T) {
 		if err := n.Health(); err != nil {
 			t.Errorf("health: %v", err)
 		}
-		n.Lease().Renew(time.Now())
+		n.liveness.renew(time.Now(), true, 0)
 		if m := n.joiner.joinCluster(b.t.Context(), false); m != joinSucceeded {
 			t.Errorf("after the stall, joinCluster returns %d; want %d", m, joinSucceeded)
 		}

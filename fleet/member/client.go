@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 )
 
@@ -105,10 +106,13 @@ func (c *peerClient) roundTripAs(ctx context.Context, s signer, addr string, msg
 		return reply, err
 	}
 
-	rtt := time.Since(sent)
+	// The round trip ends at now, or a wait for the lock or the CPU would count as a skew.
 	c.state.update(func(r *roster.Roster, now time.Time) {
 		r.Learn(now, reply.Entries...)
-		r.Compare(now, reply.Sender, reply.Pulse(), rtt)
+		r.Compare(now, reply.Sender, reply.Pulse(), now.Sub(sent))
+		if msg.Kind == roster.Sync {
+			r.RecordSync(reply.Sender, sent)
+		}
 	})
 	return reply, nil
 }
@@ -199,11 +203,7 @@ func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
 	for _, p := range peers {
 		wg.Go(func() {
 			for i, id := range components {
-				if has[i].Load() {
-					continue
-				}
-				reply, err := c.roundTrip(ctx, p.Addr, roster.Message{Kind: roster.Has, Component: id})
-				if err == nil && reply.Reachable {
+				if !has[i].Load() && c.askHas(ctx, p.Addr, id) {
 					has[i].Store(true)
 				}
 			}
@@ -218,6 +218,17 @@ func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
 		}
 	}
 	return list
+}
+
+// askHas returns the result of Config.Has on a peer. It asks twice if necessary, because a peer rejects the
+// requests that have waited during a pause.
+func (c *peerClient) askHas(ctx context.Context, addr, component string) bool {
+	request := roster.Message{Kind: roster.Has, Component: component}
+	reply, err := c.roundTrip(ctx, addr, request)
+	if err != nil && backoff.Sleep(ctx, tickInterval) {
+		reply, err = c.roundTrip(ctx, addr, request)
+	}
+	return err == nil && reply.Reachable
 }
 
 // attemptTimeout limits one attempt to send a component message. It leaves time for a retry within the 5 s for

@@ -134,8 +134,8 @@ const (
 )
 
 func (c Config) withDefaults() Config {
-	// With pulseInterval, this must stay below roster.Config.Silence. A node then withdraws after every pause
-	// that is long enough for its peers to find it silent.
+	// With pulseInterval, this must stay below roster.Config.Silence. A node then asks its peers after every
+	// pause that is long enough for them to find it silent.
 	c.Stall = cmp.Or(c.Stall, 1500*time.Millisecond)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

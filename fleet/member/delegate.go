@@ -101,9 +101,19 @@ func (d delegate) AckPayload() []byte { return roster.EncodePulse(d.g.state.curr
 
 // NotifyPingComplete records the pulse in a peer's response.
 func (d delegate) NotifyPingComplete(peer *memberlist.Node, rtt time.Duration, payload []byte) {
-	if p, err := roster.DecodePulse(payload); err == nil {
-		d.g.state.update(func(r *roster.Roster, now time.Time) { r.Compare(now, peer.Name, p, rtt) })
+	p, err := roster.DecodePulse(payload)
+	if err != nil {
+		return
 	}
+
+	d.g.state.update(func(r *roster.Roster, now time.Time) {
+		// rtt ends with the arrival of the packet. A wait for the CPU since then would count as a skew.
+		if r.IsStarved(now) || d.g.liveness.isStalled() {
+			r.Heard(now, peer.Name, p.Instance)
+		} else {
+			r.Compare(now, peer.Name, p, rtt)
+		}
+	})
 }
 
 // NotifyMerge rejects a merge with a cluster that has a live node with a known name at another

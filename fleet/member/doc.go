@@ -46,7 +46,7 @@
 // goroutines, which are joined when Run returns.
 //
 // Invariant: a node whose loop is late, because the process was paused or starved, neither sends
-// nor accepts membership messages until it has withdrawn (Config.Stall).
+// nor accepts membership messages until it has noticed the pause (Config.Stall).
 //
 // Invariant: a node whose name belongs to another process serves no slots and does not gossip,
 // because its messages would be attributed to that process.

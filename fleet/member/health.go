@@ -34,13 +34,23 @@ func (n *Node) PeerNames() []string { return n.state.listPeerNames() }
 // clock skew, missing peers, a withdrawal, too few members, or a secret that cannot be applied.
 func (n *Node) Health() error { return errors.Join(n.state.listFaults()...) }
 
-// Conditions returns the problems of [Node.Health] as values, and the peers that this node keeps rejecting.
+// Conditions returns the problems of [Node.Health] as values, a shortage of CPU time, and the peers that this
+// node keeps rejecting.
 func (n *Node) Conditions() (list []condition.Condition) {
 	for _, err := range n.state.listFaults() {
 		list = append(list, condition.FromError(err))
 	}
+
+	n.state.withRoster(func(r *roster.Roster, now time.Time) {
+		if r.IsStarved(now) {
+			list = append(list, condition.Condition{Code: condition.CPUShortage, Detail: starvedText})
+		}
+	})
 	return append(list, n.server.rejections.list(time.Now())...)
 }
+
+const starvedText = "short of CPU time, so scrapes are late and may be doubled: " +
+	"raise the CPU request or limit, or move other work off the host"
 
 // listPeers implements [Node.Peers].
 func (s *clusterState) listPeers() []Peer {

@@ -27,7 +27,7 @@ const verifyInterval = 30 * time.Second
 // errOldCredentials ends a lifeline that was opened with a retired secret or with previous certificates.
 var errOldCredentials = errors.New("the credentials of the lifeline have changed")
 
-// serveLifeline sends pulses until the peer disconnects, or this node stalls or leaves. It also ends with
+// serveLifeline sends pulses until the peer disconnects, or this node leaves. It also ends with
 // the credentials of the request; the peer then opens another with its current ones.
 func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 	sig, ok := s.admitRequest(w, r, nil)
@@ -43,8 +43,7 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 	var deadline time.Time
 	verifiedAt := time.Now()
 
-	// A pulse claims that the slots up to its clock were served, which is false for a stalled node.
-	for !s.liveness.isStalled() && s.keys.accepts(sig.signer) {
+	for s.keys.accepts(sig.signer) {
 		if time.Since(verifiedAt) > verifyInterval {
 			if s.verifyPeer(r) != nil {
 				return
@@ -52,13 +51,12 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 			verifiedAt = time.Now()
 		}
 
-		b := roster.EncodePulse(s.state.currentPulse())
 		if time.Until(deadline) < messageTimeout { // a new deadline costs as much as a write
 			deadline = time.Now().Add(2 * messageTimeout)
 			_ = rc.SetWriteDeadline(deadline)
 		}
 
-		if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil {
+		if err := s.writePulse(w); err != nil {
 			return
 		}
 		if err := rc.Flush(); err != nil {
@@ -76,6 +74,18 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 		case <-timer.C:
 		}
 	}
+}
+
+// writePulse writes one frame. A pulse claims that the slots up to its clock were served, so a stalled node
+// writes none.
+func (s *peerServer) writePulse(w io.Writer) error {
+	if s.liveness.isStalled() {
+		return nil
+	}
+
+	b := roster.EncodePulse(s.state.currentPulse())
+	_, err := w.Write(append([]byte{byte(len(b))}, b...))
+	return err
 }
 
 // keepLifelines keeps a lifeline to each peer that the roster watches.

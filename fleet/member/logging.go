@@ -14,10 +14,14 @@ type stageLog struct {
 	stage  roster.Stage // at the previous tick
 	until  time.Time    // the end that was last logged, or zero
 	quorum quorumState  // at the previous tick
+
+	isStarved bool // at the previous tick
 }
 
 // logTick logs the deaths in a tick and the changes since the previous one.
 func (l *stageLog) logTick(tick tickResult) {
+	l.logPauses(tick)
+
 	switch tick.stage {
 	case l.stage:
 	case roster.Displaced:
@@ -42,6 +46,19 @@ func (l *stageLog) logTick(tick tickResult) {
 		l.cfg.Log.Info("leaving is postponed: a peer has not acknowledged it in time", "until", tick.until)
 	}
 	l.until = tick.until
+}
+
+// logPauses logs a withdrawal, and the start of a shortage of CPU time.
+func (l *stageLog) logPauses(tick tickResult) {
+	isRejoining := l.stage == roster.Serving && tick.stage == roster.Joining
+	if tick.isFenced || isRejoining {
+		l.cfg.Log.Warn("this node did not run for a while, or its clock jumped; it leaves the cluster and joins again")
+	}
+
+	if tick.isStarved && !l.isStarved {
+		l.cfg.Log.Warn("this node is " + starvedText)
+	}
+	l.isStarved = tick.isStarved
 }
 
 // A quorumState is the size of the cluster in relation to Config.Quorum.

@@ -141,6 +141,12 @@ func (n *Node) LendTokens(effective time.Time, acquire, release []owner.Token) (
 // paused, until View is up to date again.
 func (n *Node) Lease() *schedule.Lease { return n.liveness.lease }
 
+// IsOverloaded returns [roster.Roster.IsOverloaded].
+func (n *Node) IsOverloaded() (isOverloaded bool) {
+	n.state.withRoster(func(r *roster.Roster, now time.Time) { isOverloaded = r.IsOverloaded(now) })
+	return isOverloaded
+}
+
 // Self returns the entry of this node.
 func (n *Node) Self() (self roster.Entry) {
 	n.state.withRoster(func(r *roster.Roster, _ time.Time) { self = r.Self() })
@@ -169,6 +175,11 @@ func (n *Node) Handler() http.Handler { return n.server.newHandler(n.gossip.tran
 // full. The caller must not modify payload afterwards.
 func (n *Node) SendMessage(node, component string, payload []byte) {
 	n.queue.pushMessage(componentMessage{node: node, component: component, payload: payload})
+}
+
+// SendUpdate is like SendMessage, but replaces the message with the same subject if that is still queued.
+func (n *Node) SendUpdate(node, component, subject string, payload []byte) {
+	n.queue.pushMessage(componentMessage{node: node, component: component, subject: subject, payload: payload})
 }
 
 // Reaches reports whether messages to a node can arrive: it runs divvy and has not been found dead.

@@ -64,11 +64,11 @@ func newTestPair() (*peerClient, *peerServer) {
 func TestStateJoinsOnlyAfterTheFirstSearch(t *testing.T) {
 	state, live := newTestState("node-0")
 	state.markReady()
-	if got := state.tickRoster(live.lease, false).stage; got != roster.Viewing {
+	if got := state.tickRoster(live).stage; got != roster.Viewing {
 		t.Errorf("the stage before the search is %s", got)
 	}
 	state.recordSearch(nil)
-	if got := state.tickRoster(live.lease, false).stage; got != roster.Serving || len(state.view.Load().Members()) != 1 {
+	if got := state.tickRoster(live).stage; got != roster.Serving || len(state.view.Load().Members()) != 1 {
 		t.Errorf("after the search: stage %s, members %v", got, state.view.Load().Members())
 	}
 }

@@ -19,7 +19,7 @@ import (
 //	200, gzip                                   body: the response
 //
 // Queries are signed and authenticated like messages. Unlike messages, they are also served by a
-// node that is leaving, or that was paused and has not withdrawn yet, because a response describes
+// node that is leaving, or that was paused and has not resumed yet, because a response describes
 // only that node. A node responds with 421 to a query for another name, which may have had its
 // address before.
 const (

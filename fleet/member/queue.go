@@ -16,9 +16,15 @@ import (
 // node.
 type componentMessage struct {
 	node, component string
+	subject         string // if set, a later message with the same subject replaces this one while it waits
 	payload         []byte
 	failures        int // attempts that have failed
 }
+
+// A subjectID is equal for component messages that replace each other.
+type subjectID struct{ node, component, subject string }
+
+func (m *componentMessage) toSubjectID() subjectID { return subjectID{m.node, m.component, m.subject} }
 
 // A messageQueue buffers component messages and sends them with retries. It drops new messages
 // while it is full.
@@ -28,14 +34,21 @@ type messageQueue struct {
 	send func(context.Context, componentMessage) bool // makes one attempt and reports its success
 	wake chan struct{}                                // capacity 1; signals that there may be messages
 
-	mu       sync.Mutex         // guards messages
-	messages []componentMessage // oldest first
+	mu        sync.Mutex                      // guards the fields below
+	messages  []*componentMessage             // oldest first
+	bySubject map[subjectID]*componentMessage // those that have a subject
 }
 
 func newMessageQueue(
 	log *slog.Logger, view *cell.Cell[owner.View], send func(context.Context, componentMessage) bool,
 ) *messageQueue {
-	return &messageQueue{log: log, view: view, send: send, wake: make(chan struct{}, 1)}
+	return &messageQueue{
+		log:       log,
+		view:      view,
+		send:      send,
+		wake:      make(chan struct{}, 1),
+		bySubject: map[subjectID]*componentMessage{},
+	}
 }
 
 // capacity returns the capacity of the queue. It grows with the cluster, because components send
@@ -46,18 +59,32 @@ func (q *messageQueue) capacity() int {
 
 // pushMessage appends a message to the queue, or drops it if the queue is full.
 func (q *messageQueue) pushMessage(msg componentMessage) {
-	limit := q.capacity()
-	q.mu.Lock()
-	hasRoom := len(q.messages) < limit
-	if hasRoom {
-		q.messages = append(q.messages, msg)
-	}
-	q.mu.Unlock()
-
-	if !hasRoom {
+	if !q.tryAdd(msg, q.capacity()) {
 		q.log.Warn("dropped a message to a peer: too many are queued", "peer", msg.node, "component", msg.component)
 	}
 	signal(q.wake)
+}
+
+// tryAdd returns false if the message would exceed the limit.
+func (q *messageQueue) tryAdd(msg componentMessage, limit int) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if waiting := q.bySubject[msg.toSubjectID()]; waiting != nil {
+		if msg.failures <= waiting.failures { // otherwise it is the older one
+			*waiting = msg
+		}
+		return true
+	}
+	if len(q.messages) >= limit {
+		return false
+	}
+
+	q.messages = append(q.messages, &msg)
+	if msg.subject != "" {
+		q.bySubject[msg.toSubjectID()] = &msg
+	}
+	return true
 }
 
 // popMessage removes the oldest message from the queue. It wakes another sender if more remain.
@@ -69,9 +96,11 @@ func (q *messageQueue) popMessage() (msg componentMessage, ok bool) {
 		return componentMessage{}, false
 	}
 
-	msg = q.messages[0]
-	q.messages[0] = componentMessage{}
+	msg = *q.messages[0]
+	q.messages[0] = nil
 	q.messages = q.messages[1:]
+	delete(q.bySubject, msg.toSubjectID())
+
 	if len(q.messages) > 0 {
 		signal(q.wake)
 	}

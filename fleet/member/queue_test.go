@@ -170,3 +170,27 @@ func TestFullQueueDropsMessages(t *testing.T) {
 		t.Errorf("%d messages are queued", len(n.queue.messages))
 	}
 }
+
+func TestAnUpdateReplacesOnlyTheQueuedOneOfItsSubject(t *testing.T) {
+	state, _ := newTestState("node-0")
+	q := newMessageQueue(state.cfg.Log, state.view, nil)
+	for i, msg := range []componentMessage{
+		{node: "a", subject: "x"},
+		{node: "b", subject: "x"},
+		{node: "a"},
+		{node: "a"},
+		{node: "a", subject: "x"},
+		{node: "a", subject: "x", failures: 1},
+	} {
+		msg.payload = []byte{'0' + byte(i)}
+		q.pushMessage(msg)
+	}
+
+	sent := ""
+	for msg, ok := q.popMessage(); ok; msg, ok = q.popMessage() {
+		sent += string(msg.payload)
+	}
+	if sent != "4123" || len(q.bySubject) > 0 {
+		t.Errorf("sent the messages %s; %d subjects remain", sent, len(q.bySubject))
+	}
+}

@@ -21,7 +21,7 @@ func (n *Node) Run(ctx context.Context) {
 	defer close(n.liveness.done)
 
 	// The lease dates from Open. The time since then must not count as a pause.
-	n.liveness.lease.Renew(time.Now())
+	n.liveness.renew(time.Now(), true, 0)
 	wg.Go(func() { n.gossip.renewMetadata(ctx) })
 	wg.Go(func() { n.joiner.keepJoining(ctx) })
 	wg.Go(func() { n.joiner.healPartitions(ctx) })
@@ -58,30 +58,24 @@ func untilTick(now time.Time, period time.Duration) time.Duration {
 
 // runTick advances the roster to the current time and performs its actions.
 func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
-	begin := time.Now() // the next tick detects a pause during this one
-	wasPaused := n.liveness.lease.Lapsed(begin)
-	if wasPaused {
-		// The metadata still has the old window, which the gossip must not spread.
-		n.gossip.transport.SetGate(true)
-	}
-
-	tick := n.state.tickRoster(n.liveness.lease, wasPaused)
+	tick := n.state.tickRoster(n.liveness)
 	n.stages.logTick(tick)
-	n.stages.logQuorum(n.state.view.Load(), begin.Round(0))
+	n.stages.logQuorum(n.state.view.Load(), tick.at.Round(0))
 	for _, d := range tick.deaths {
 		n.counters.takeover.Observe(d.Known.Sub(d.Proof).Seconds())
 	}
 
 	isMuted := tick.stage == roster.Displaced && tick.rival != ""
-	if wasPaused && !isMuted {
-		// The gossip needs the new metadata before the gate opens. Otherwise it would refute this
-		// node's death with the old window.
+	if tick.isFenced && !isMuted {
+		// The gossip is blocked until the renewal. It must drop its waiting packets and get the new metadata,
+		// or it would refute this node's death with the old window.
+		n.gossip.transport.SetGate(true)
 		_ = n.gossip.list.UpdateNode(time.Millisecond)
 	}
 
 	// The lease is renewed only after the View with the withdrawal is published. Otherwise components would
 	// resume with the old View, and serve slots that peers have taken over.
-	n.liveness.lease.Renew(begin)
+	n.liveness.renew(tick.at, tick.mayServe, tick.ignoredPause)
 	n.gossip.transport.SetGate(isMuted)
 
 	for _, a := range tick.actions {
@@ -93,7 +87,9 @@ func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 func (n *Node) performAction(ctx context.Context, wg *sync.WaitGroup, a roster.Action) {
 	switch a.Do {
 	case roster.Announce:
-		signal(n.gossip.renew)
+		if n.state.needsStatements() { // otherwise all nodes would repeat what each has received directly
+			signal(n.gossip.renew)
+		}
 	case roster.Send:
 		n.sender.send(ctx, wg, a, func() { n.client.sendEntries(ctx, a) })
 	case roster.Sync:

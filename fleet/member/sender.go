@@ -8,43 +8,74 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// A sender limits the messages of the roster that are in flight. It drops a retry while the first
-// attempt still waits for its response: both would use one connection, and retries to slow peers
-// would make an overloaded cluster slower still.
+// A sender limits the messages of the roster that are in flight. A peer gets one message about a subject at
+// a time, and then only the newest one. Retries and obsolete messages to slow peers would make an overloaded
+// cluster slower still.
 type sender struct {
-	slots    chan struct{} // has an item for each message in flight
-	inFlight sync.Map      // of messageID
+	slots chan struct{} // has an item for each message in flight
+
+	mu      sync.Mutex
+	pending map[messageID]pendingMessage // the newest of each subject that waits or is in flight
 }
 
-// A messageID is equal for a message and its retries.
+// A messageID is equal for messages that supersede each other.
 type messageID struct {
 	addr    string
-	entries string // their versions; empty for a Sync
+	subject string // the instances of the entries; empty for a Sync
 }
 
-func newSender() *sender { return &sender{slots: make(chan struct{}, maxSending)} }
+type pendingMessage struct {
+	versions string // of the entries; equal for a retry
+	deliver  func()
+}
 
-// send calls deliver in a goroutine of wg once a slot is free, unless an equal message is pending.
+func newSender() *sender {
+	return &sender{slots: make(chan struct{}, maxSending), pending: map[messageID]pendingMessage{}}
+}
+
+// send calls deliver in a goroutine of wg, unless a later message supersedes it or an equal one is pending.
 func (s *sender) send(ctx context.Context, wg *sync.WaitGroup, a roster.Action, deliver func()) {
-	var versions []byte
+	var subject, versions []byte
 	for i := range a.Entries {
 		e := &a.Entries[i]
-		versions = fmt.Appendln(versions, uint64(e.Instance), e.Seq, e.Loans.Seq, e.Down)
+		subject = fmt.Appendln(subject, uint64(e.Instance))
+		versions = fmt.Appendln(versions, e.Seq, e.Loans.Seq, e.Down)
 	}
+	id := messageID{addr: a.Addr, subject: string(subject)}
 
-	id := messageID{addr: a.Addr, entries: string(versions)}
-	_, isPending := s.inFlight.LoadOrStore(id, nil)
-	if isPending {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	_, isPending := s.pending[id]
+	s.pending[id] = pendingMessage{versions: string(versions), deliver: deliver}
+	if !isPending {
+		wg.Go(func() { s.deliverPending(ctx, id) })
+	}
+}
+
+// deliverPending waits for a slot, and sends the newest message until there is no newer one.
+func (s *sender) deliverPending(ctx context.Context, id messageID) {
+	select {
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
+	case <-ctx.Done():
 		return
 	}
 
-	wg.Go(func() {
-		defer s.inFlight.Delete(id)
-		select {
-		case s.slots <- struct{}{}:
-			defer func() { <-s.slots }()
-			deliver()
-		case <-ctx.Done():
-		}
-	})
+	for msg := s.takeNewer(id, nil); msg != nil; msg = s.takeNewer(id, msg) {
+		msg.deliver()
+	}
+}
+
+// takeNewer returns the pending message. If that equals the one that was sent, it removes it and returns nil.
+func (s *sender) takeNewer(id messageID, sent *pendingMessage) *pendingMessage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	msg := s.pending[id]
+	if sent != nil && sent.versions == msg.versions {
+		delete(s.pending, id)
+		return nil
+	}
+	return &msg
 }

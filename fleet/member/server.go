@@ -25,7 +25,7 @@ const (
 
 var (
 	// errStalled is the error of a node whose state is out of date after a pause.
-	errStalled = errors.New("this node was paused and has not withdrawn yet")
+	errStalled = errors.New("this node was paused and has not resumed yet")
 	errEnded   = errors.New("this node has left the cluster")
 	errBusy    = errors.New("too many requests at the same time")
 

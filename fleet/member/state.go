@@ -97,31 +97,41 @@ func (s *clusterState) update(f func(r *roster.Roster, now time.Time)) {
 
 // A tickResult is the output of one tick of the roster.
 type tickResult struct {
+	at      time.Time // its start, so that the next tick detects a pause during this one
 	actions []roster.Action
 	deaths  []roster.Death
 	stage   roster.Stage
 	rival   string    // see roster.Roster.Rival
 	until   time.Time // this node's announced end, or zero
+
+	isFenced     bool // the node has withdrawn after a pause, without asking its peers
+	isStarved    bool
+	mayServe     bool          // see roster.Roster.Permit
+	ignoredPause time.Duration // likewise
 }
 
-// tickRoster advances the roster and publishes its state. After a pause, it first fences this
-// node at the last slot that was served under the lease.
-func (s *clusterState) tickRoster(lease *schedule.Lease, wasPaused bool) (result tickResult) {
+// tickRoster advances the roster and publishes its state.
+func (s *clusterState) tickRoster(live *liveness) (result tickResult) {
 	s.withRoster(func(r *roster.Roster, now time.Time) {
-		if wasPaused {
-			s.cfg.Log.Warn("this node did not run for a while, or its clock jumped; it leaves the cluster and joins again")
-			r.Fence(now, lease.Served())
+		isFenced := false
+		if live.loop.Lapsed(now) {
+			isFenced = r.Resume(now, live.lease.Served())
 		}
 
 		s.hasMerged = false
 		r.Tick(now)
 		result = tickResult{
-			actions: r.Take(),
-			deaths:  r.Deaths(),
-			stage:   r.Stage(),
-			rival:   r.Rival(),
-			until:   r.Self().Until,
+			at:        now,
+			actions:   r.Take(),
+			deaths:    r.Deaths(),
+			stage:     r.Stage(),
+			rival:     r.Rival(),
+			until:     r.Self().Until,
+			isFenced:  isFenced,
+			isStarved: r.IsStarved(now),
 		}
+		result.mayServe, result.ignoredPause = r.Permit(now)
+
 		s.publishLocked(now)
 	})
 	return result

@@ -37,7 +37,8 @@ type Member struct {
 
 	HasWithdrawn bool // it has ended this window itself, and is not known to be dead
 
-	KnowsFetchKeys bool // it can place targets by Spot.Fetch
+	KnowsFetchKeys bool   // it can place targets by Spot.Fetch
+	Config         uint64 // hash of its configuration, which does not affect ownership
 
 	Zone     string
 	Host     Key // see HostKey

@@ -30,7 +30,7 @@
 // Invariant: a slot from before its target was set, under this key or a replaced one, is never
 // served.
 // Invariant: no slot is served without the Lease. A process that was suspended waits for the
-// corrected View, in which its window has ended.
+// corrected View, in which its window has ended if other nodes have taken over.
 // Invariant: Serve is called by one goroutine, and never after Run returns.
 package schedule
 
@@ -234,6 +234,12 @@ type clockReading struct{ mono, wall time.Time }
 func (c *Clock) readClock(reading *clockReading) time.Time {
 	elapsed := time.Since(reading.mono)
 	now := c.cfg.now()
+
+	// A pause between the two readings would look like a step, and cost the slots that are due.
+	if time.Since(reading.mono)-elapsed > maxStep/2 {
+		return c.readClock(reading)
+	}
+
 	step := now.Sub(reading.wall) - elapsed
 	reading.mono = reading.mono.Add(elapsed)
 	reading.wall = now

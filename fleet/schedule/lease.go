@@ -7,10 +7,9 @@ import (
 
 // A Lease allows clocks to act on this process's View for as long as the membership layer renews
 // it. It lapses while the process is suspended, because other nodes may take over its slots. The
-// membership layer then withdraws, announces until when slots were served here, and only then
-// renews the lease.
+// membership layer then finds out whether they have, withdraws if so, and only then renews the lease.
 //
-//	renew   renew   renew ─── stopped ───┐ lapsed │ withdrawn, renewed
+//	renew   renew   renew ─── stopped ───┐ lapsed │ checked, renewed
 //	───────use─use──────use──────────────┴────────┴──────use────────► time
 //	                     └ Served: no later slot was served here
 //
@@ -19,20 +18,26 @@ type Lease struct {
 	timeout time.Duration
 
 	mu      sync.Mutex
-	renewed time.Time // with its monotonic reading
-	used    time.Time // slots until then were served
+	renewed time.Time     // with its monotonic reading
+	length  time.Duration // of the last renewal; at least timeout
+	used    time.Time     // slots until then were served
 }
 
 // NewLease returns a lease that lapses unless it is renewed within timeout.
 func NewLease(timeout time.Duration, now time.Time) *Lease {
-	return &Lease{timeout: timeout, renewed: now}
+	return &Lease{timeout: timeout, renewed: now, length: timeout}
 }
 
 // Renew records that the View of this process is up to date.
-func (l *Lease) Renew(now time.Time) {
+func (l *Lease) Renew(now time.Time) { l.RenewFor(now, 0) }
+
+// RenewFor is like Renew, but the lease lasts for length if that exceeds its timeout.
+func (l *Lease) RenewFor(now time.Time, length time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.renewed = now
+	l.length = max(length, l.timeout)
 
 	// A use cannot be more than the timeout ahead of a renewal, unless the wall clock has stepped back.
 	// Served would then cover the slots of a later pause, and no peer would take them over.
@@ -55,7 +60,7 @@ func (l *Lease) Lapsed(now time.Time) bool {
 }
 
 func (l *Lease) lapsedLocked(now time.Time) bool {
-	return now.Sub(l.renewed).Abs() > l.timeout || MeasureStep(l.renewed, now).Abs() > l.timeout
+	return now.Sub(l.renewed).Abs() > l.length || MeasureStep(l.renewed, now).Abs() > l.timeout
 }
 
 // MeasureStep returns how much further the wall clock has advanced than the monotonic clock between

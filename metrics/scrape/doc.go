@@ -35,7 +35,7 @@
 //     series, these are not marked stale.
 //
 // Invariant: if targets are shared, a scrape that ends more than a second after its timeout is
-// discarded: this process was suspended, and another node may have served the slot.
+// discarded if it has timed out or another node may have served the slot: this process was suspended.
 //
 // Invariant: a target has at most one scrape in flight, and delays another target only by occupying
 // a processor, or while a small body is parsed.

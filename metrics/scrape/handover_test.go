@@ -378,7 +378,7 @@ func TestFencedNodeServesNothing(t *testing.T) {
 // A scrape that ends long after its slot, because the process was suspended, is discarded if
 // another node may have served the slot meanwhile.
 func TestOverdueScrapeIsDiscarded(t *testing.T) {
-	f := func(shared bool) {
+	f := func(shared, hasRejoined bool) {
 		runCluster(t, 1, func(c *testCluster) {
 			for _, name := range []string{"a", "b", "c"} {
 				if c.nextOwner("h0:80") != name {
@@ -398,6 +398,10 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 				walks = append(walks, <-p.pool.commons.walks)
 			}
 			time.Sleep(interval + 7*time.Second)
+			if name := c.nextOwner("h0:80"); hasRejoined {
+				c.members[name] = owner.Member{Name: name, From: time.Now()}
+				c.publishView()
+			}
 			for _, w := range walks {
 				p.pool.commons.walks <- w
 			}
@@ -405,13 +409,14 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 			kept, discarded := len(c.points("h0:80", "up"))-before, c.sumMetric("divvy_scrape_slots_discarded_total")
 			time.Sleep(3 * interval)
 			c.expectNoMarkers()
-			if shared != (discarded > 0) || shared != (kept == 0) {
-				t.Errorf("shared %t: %d scrapes kept, %v discarded", shared, kept, discarded)
+			if hasRejoined != (discarded > 0) || hasRejoined != (kept == 0) {
+				t.Errorf("shared %t, rejoined %t: %d scrapes kept, %v discarded", shared, hasRejoined, kept, discarded)
 			}
 		})
 	}
-	f(true)
-	f(false)
+	f(true, true)
+	f(true, false)
+	f(false, false)
 }
 
 // encodeMessage returns a payload with one message.

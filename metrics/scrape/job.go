@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -93,13 +95,31 @@ func (j *job) annotateError() error {
 // gracePeriod is how long after its timeout a scrape may end and still be appended.
 const gracePeriod = time.Second
 
+// takeoverTime is about the shortest pause in which peers find a node dead.
+const takeoverTime = 2500 * time.Millisecond
+
 // checkOverdue returns an error if a scrape has taken so long that the process must have been
-// suspended. Another node may then have served the slot, and the result does not reflect the state
-// of the target.
+// suspended, and its result cannot be used. A timeout then does not reflect the state of the target, and
+// a page is only late unless another node may have taken over.
 func (j *job) checkOverdue() error {
-	wall := time.Now().Round(0).Sub(j.scheduledAt.Round(0)) // advances while the machine sleeps
-	shared := len(j.set.cfg.View.Load().Members()) > 1
-	if shared && max(wall, time.Since(j.scheduledAt)) > j.queued+j.id.Timeout+gracePeriod {
+	now := time.Now()
+	wall := now.Round(0).Sub(j.scheduledAt.Round(0)) // advances while the machine sleeps
+	isOverdue := max(wall, now.Sub(j.scheduledAt)) > j.queued+j.id.Timeout+gracePeriod
+
+	view := j.set.cfg.View.Load()
+	if !isOverdue || len(view.Members()) <= 1 {
+		return nil
+	}
+
+	hasKeptWindow := slices.ContainsFunc(view.Members(), func(m owner.Member) bool {
+		return m.Name == j.set.cfg.Self && !m.Peer && m.Serves(j.slot) && m.Serves(now)
+	})
+
+	// Right after a pause, the View does not show yet whether the window has ended.
+	lease := j.set.cfg.Lease
+	mayBeFoundDead := lease.Lapsed(now) && now.Sub(lease.Served()) > takeoverTime
+
+	if errors.Is(j.err, context.DeadlineExceeded) || mayBeFoundDead || !hasKeptWindow {
 		return errOverdue
 	}
 	return nil

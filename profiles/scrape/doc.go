@@ -38,7 +38,7 @@
 // its target, and is never forwarded.
 //
 // Invariant: in a cluster, a profile that ends more than baselineTimeout plus overdueGrace after
-// its timeout is discarded, because this process must have been paused.
+// its timeout is discarded if another node may have taken over, because this process must have been paused.
 //
 // Invariant: when Run returns, all goroutines of the pool have exited.
 package scrape

@@ -122,7 +122,7 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 		w.trimBuffers()
 		p.workspaces <- w
 	}()
-	if j.isOverdue() {
+	if j.isOverdue() && !j.isStillOwned() {
 		j.set.metrics.discarded.Inc()
 		return jobResult{err: errOverdue, missed: true}
 	}

@@ -69,7 +69,7 @@ func (r *Roster) RecordClockStep(now time.Time) {
 // Skew returns the offset of the median clock of all nodes, including this one, from the local
 // clock. It is positive if the peers are ahead.
 func (r *Roster) Skew(now time.Time) time.Duration {
-	return r.table.peers.medianSkew(now, func(p *peerState) time.Duration { return p.skew })
+	return r.table.peers.medianSkew(now, (*peerState).estimateSkew)
 }
 
 // Skews returns each peer's clock minus the local clock, by name, where it has been measured.
@@ -77,24 +77,64 @@ func (r *Roster) Skews(now time.Time) map[string]time.Duration {
 	skews := map[string]time.Duration{}
 	for _, p := range r.table.peers {
 		if !p.measuredAt.IsZero() && !p.hasDeparted(now) {
-			skews[p.Name] = p.skew
+			skews[p.Name] = p.estimateSkew()
 		}
 	}
 	return skews
 }
 
-// isSkewed reports whether the local clock is too far off to serve, however asymmetric the round
-// trips were.
+// maxPreciseRTT is the longest round trip whose error is below the 100 ms at which users are warned.
+const maxPreciseRTT = 200 * time.Millisecond
+
+// estimateSkew returns the skew to report. A node that waits for CPU time responds late, which must not look
+// like a wrong clock.
+func (o *clockOffset) estimateSkew() time.Duration {
+	if o.rtt > maxPreciseRTT {
+		return o.minSkew(0)
+	}
+	return o.skew
+}
+
+// minSkew returns the least skew from a reference that the measurement allows, however asymmetric its round
+// trip was.
+func (o *clockOffset) minSkew(reference time.Duration) time.Duration {
+	skew := o.skew - reference
+	if skew < 0 {
+		return min(skew+o.rtt/2, 0)
+	}
+	return max(skew-o.rtt/2, 0)
+}
+
+// isSkewed reports whether the local clock is too far off to serve, and peers with a better one can do the
+// work.
 func (ps peerList) isSkewed(now time.Time, limit time.Duration) bool {
-	lowerBound := func(p *peerState) time.Duration {
-		if p.skew < 0 {
-			return min(p.skew+p.rtt/2, 0)
-		}
-		return max(p.skew-p.rtt/2, 0)
+	isFar := func(p *peerState) bool { return p.skew.Abs() > limit }
+	if !slices.ContainsFunc(ps, isFar) { // avoids the median in most ticks
+		return false
 	}
 
-	isFar := func(p *peerState) bool { return p.skew.Abs() > limit } // avoids the median in most ticks
-	return slices.ContainsFunc(ps, isFar) && ps.medianSkew(now, lowerBound).Abs() > limit
+	median := ps.medianSkew(now, func(p *peerState) time.Duration { return p.minSkew(0) })
+	return median.Abs() > limit && ps.canServeAt(now, median, limit)
+}
+
+// canServeAt reports whether at least half of the nodes have about the given skew, and one of them takes
+// part. If the clocks are scattered, a few nodes would otherwise get the work of all.
+func (ps peerList) canServeAt(now time.Time, skew, limit time.Duration) bool {
+	nodes := 1 // this one
+	agreeing := 0
+	hasParticipant := false
+	for _, p := range ps.listAlive(now) {
+		if p.measuredAt.IsZero() {
+			continue
+		}
+
+		nodes++
+		if p.minSkew(skew).Abs() <= limit {
+			agreeing++
+			hasParticipant = hasParticipant || (!p.From.IsZero() && p.Until.IsZero())
+		}
+	}
+	return 2*agreeing >= nodes && hasParticipant
 }
 
 // medianSkew returns the median of the skews of all nodes. Of two middle clocks it takes the earlier,

@@ -78,8 +78,9 @@ func (d *deathLog) recordDeath(now time.Time, p *peerState, proof time.Time) {
 }
 
 // reportDeaths sends all unreported deaths in one message to each peer that is not suspected.
-// A suspected peer that is alive gets them through the comparison of digests.
-func (d *deathLog) reportDeaths(now time.Time) {
+// A suspected peer that is alive gets them through the comparison of digests. In an overloaded cluster,
+// so do all but the watched peers.
+func (d *deathLog) reportDeaths(now time.Time, isOverloaded bool) {
 	if len(d.unreported) == 0 || now.Sub(d.reportedAt).Abs() < reportInterval {
 		return
 	}
@@ -100,7 +101,8 @@ func (d *deathLog) reportDeaths(now time.Time) {
 	// A message to a vanished host delays later messages until it times out. Each sender
 	// therefore starts after its own name, and the dead nodes come last.
 	for _, p := range orderByName(d.cfg.Name, d.table.peers.listAlive(now)) {
-		if p.suspicion.since.IsZero() {
+		isSkipped := isOverloaded && p.watchedSince.IsZero()
+		if p.suspicion.since.IsZero() && !isSkipped {
 			d.outbox.sendEntries(p, entries)
 		}
 	}

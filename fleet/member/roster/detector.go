@@ -14,9 +14,6 @@ const (
 
 	// A single witness may share the fault of this node. Each further one costs two requests in a round.
 	maxWitnesses = 3 // peers that probe a suspect in one round
-
-	// lateTick is three regular ticks, so ordinary jitter does not restart the timeouts of the peers.
-	lateTick = 750 * time.Millisecond // a longer interval between Ticks means that this node is slow
 )
 
 // A detector is the failure detector. It suspects silent peers, and has witnesses probe each
@@ -28,31 +25,24 @@ type detector struct {
 	watch   *watchList
 	deaths  *deathLog
 	contact *contactLog
-
-	tickedAt time.Time // of the last tick
-	lateAt   time.Time // of the last tick that was late
+	ticks   *tickLog
 }
 
-// isStarved reports whether this node is in a large cluster and had a late tick within recoveryTime.
-func (d *detector) isStarved(now time.Time) bool {
-	return d.watch.isLarge() && now.Sub(d.lateAt).Abs() < recoveryTime
-}
-
-// suspectSilentPeers suspects watched peers that have been silent for too long. After a late tick
-// the cause is local, so their timeouts restart instead.
-func (d *detector) suspectSilentPeers(now time.Time) {
-	isLate := !d.tickedAt.IsZero() && now.Sub(d.tickedAt) > lateTick
-	d.tickedAt = now
-	if isLate {
-		d.lateAt = now
-	}
-
+// suspectSilentPeers suspects watched peers that have been silent for too long. This node receives no
+// pulses during a delay of its own, so that time does not count.
+func (d *detector) suspectSilentPeers(now time.Time, delay time.Duration) {
 	for _, p := range d.watch.watched {
 		switch {
 		case p.hasDeparted(now):
-		case isLate:
+			continue
+		case delay > 0 && d.ticks.isStarved(now):
+			// If each delay restarted the timeout, a dead peer would keep its targets for ever.
+			p.seenAt = minNonZeroTime(p.seenAt.Add(delay), now)
+		case delay > 0:
 			p.seenAt = maxTime(p.seenAt, now)
-		case p.suspicion.since.IsZero() && d.watch.isSilent(now, p):
+		}
+
+		if p.suspicion.since.IsZero() && d.watch.isSilent(now, p) {
 			p.suspicion.since = now
 		}
 	}
@@ -79,7 +69,7 @@ func (d *detector) verifyDeath(now time.Time, p *peerState, report Entry) {
 	switch {
 	case p.suspicion.reportedAt.IsZero():
 		p.suspicion.reportedAt = now
-	case now.Sub(p.suspicion.reportedAt) > d.cfg.Silence:
+	case now.Sub(p.suspicion.reportedAt) > d.ticks.stretch(now, d.cfg.Silence):
 		// This node may have no lifeline to the peer. With its own older proof, the new owners would repeat
 		// slots that the peer has served.
 		p.lastClock = maxTime(p.lastClock, report.DownAt.Add(storeLag))

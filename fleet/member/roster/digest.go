@@ -74,6 +74,7 @@ type digestSync struct {
 	table  *table
 	outbox *outbox
 	deaths *deathLog
+	ticks  *tickLog
 
 	agreedAt  time.Time // when no digest was last known to differ; zero: never
 	exchanges int       // started so far
@@ -87,7 +88,7 @@ type digestSync struct {
 // Digests differ all the time while many nodes change, and more exchanges would only slow them down.
 // The period is also halved just after one or more deaths, because their reports are sent only once.
 func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
-	timeout := maxDigestMismatch
+	timeout := s.ticks.stretch(now, maxDigestMismatch)
 	mayLackReports := isLarge && s.haveDeathsJustEnded(now)
 	if isJoining || mayLackReports {
 		timeout /= 2

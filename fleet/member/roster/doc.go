@@ -51,9 +51,11 @@
 //
 // # Pauses and faults
 //
-// A node that was paused is fenced: it withdraws at once, announces until when it served, and joins
-// again. Its entry keeps that window, and an empty window for a postponed join. So every node can
-// determine whether a past slot was served.
+// A node gives up work only to a peer that can do it. After a pause it therefore asks its peers, and
+// continues unless they have found it dead: see Resume. If they have, or after a long freeze or a step of
+// its clock, it is fenced: it withdraws at once, announces until when it served, and joins again. Its
+// entry keeps that window, and an empty window for a postponed join. So every node can determine whether
+// a past slot was served.
 //
 // A node that cannot do its work steps aside at an announced time, and stays a member: see
 // StepAside. A node that no peer can connect to sends heartbeats in place of the lifelines.
@@ -62,8 +64,8 @@
 //
 // Nodes repair lost updates by exchanging all entries when their digests differ. Beyond 16 nodes, a
 // node does so with at most one watched peer a second, or two while it joins or just after deaths,
-// so that the exchanges cannot overload the cluster. In such a cluster, a node that is starved of
-// CPU time also recovers before it joins.
+// so that the exchanges cannot overload the cluster. A node that is starved of CPU time waits four times
+// as long for a silent peer, and watches no additional ones.
 //
 // internal/testkit/sim checks these rules in random histories with delays, losses, partitions and
 // clock skew.

@@ -161,6 +161,7 @@ func (e *Entry) toMember(from, until time.Time) owner.Member {
 		From:           from,
 		Until:          until,
 		KnowsFetchKeys: e.Features&FetchKeys != 0,
+		Config:         e.Config,
 		Zone:           e.Zone,
 		Host:           e.Host,
 		Locality:       e.Features.locality(),

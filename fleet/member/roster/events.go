@@ -4,10 +4,14 @@ import "time"
 
 // Tick performs the work that has become due. Call it about four times a second.
 func (r *Roster) Tick(now time.Time) {
-	// This must precede suspectSilentPeers, which overwrites tickedAt.
-	r.transitions.countTransitions(r.table, r.detector.tickedAt, now)
+	// This must precede recordTick, which overwrites tickedAt.
+	r.transitions.countTransitions(r.table, r.ticks.tickedAt, now)
+	delay := r.ticks.recordTick(now)
+
 	r.watch.updateWatched(now)
-	r.detector.suspectSilentPeers(now)
+	r.detector.suspectSilentPeers(now, delay)
+	r.trackIgnoredPauses(now, delay)
+	r.advanceInquiry(now)
 
 	r.outbox.resendUnacked(now)
 	r.sendHeartbeats(now)
@@ -25,7 +29,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.lifecycle.advanceStage(now)
 
 	r.detector.checkSuspects(now)
-	r.deaths.reportDeaths(now)
+	r.deaths.reportDeaths(now, r.IsOverloaded(now))
 	r.digests.compareDigests(now, r.lifecycle.stage == Joining, r.watch.isLarge())
 	r.table.expireDeparted(now)
 
@@ -51,7 +55,7 @@ func (r *Roster) Ready(now time.Time) { r.lifecycle.markReady(now) }
 // action marks the end.
 func (r *Roster) Leave(now time.Time) { r.lifecycle.startLeaving(now) }
 
-// Fence withdraws this node at once: its process was paused or starved, or its clock is wrong, and
+// Fence withdraws this node at once: its process was frozen, or its clock is wrong, and
 // peers may have taken over its targets. It joins again automatically, unless it was leaving. Its
 // state is out of date, so it restarts all silence timeouts and synchronises with some peers.
 //
@@ -68,12 +72,14 @@ func (r *Roster) Fence(now, served time.Time) {
 	if !r.lifecycle.hasJustStepped(now) {
 		r.contact.recordPause(now)
 	}
+
 	r.lifecycle.withdrawNow(now, served)
+	r.closeInquiry(now)
 }
 
 func (r *Roster) syncWithSomePeers(now time.Time) {
-	alive := r.table.peers.listAlive(now)
-	for _, p := range alive[:min(len(alive), maxWitnesses)] {
+	peers := r.selectInformants(now)
+	for _, p := range peers[:min(len(peers), maxWitnesses)] {
 		r.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
 	}
 }
@@ -86,6 +92,12 @@ func (r *Roster) SetConfig(now time.Time, hash uint64) {
 	}
 
 	r.table.self.Config = hash
+
+	// A rollout would otherwise cost a message between all pairs of nodes.
+	if r.watch.isLarge() && r.lifecycle.stage == Serving {
+		r.outbox.announceToWatched(now)
+		return
+	}
 	r.lifecycle.announceChange(now)
 }
 
@@ -113,9 +125,9 @@ func (r *Roster) Suspect(now time.Time, name string, instance Instance) {
 }
 
 // GivenUp records that the gossip has declared an incarnation dead. The incarnation becomes suspect
-// unless the lifeline to it is intact.
+// unless the lifeline to it is intact, or this node is too slow for the timeouts of the gossip.
 func (r *Roster) GivenUp(now time.Time, name string, instance Instance) {
-	if p := r.table.peers.findPeer(name, instance); p != nil && !r.watch.hasIntactLifeline(p, now) {
+	if !r.Hears(now, name, instance) && !r.ticks.isStrained(now) {
 		r.detector.suspectPeer(now, name, instance)
 	}
 }

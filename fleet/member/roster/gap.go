@@ -39,11 +39,10 @@ func (t *table) findServiceEnd(now time.Time) time.Time {
 
 // limitFrom returns from, or an earlier time if a gap would begin before from.
 // Other joining nodes need a fifth of a lead to learn the result, so a gap that
-// is closer is only shortened. A gap that has already begun keeps the full lead:
-// it follows a crash or a pause, after which the peers' state is uncertain.
+// is closer, or has begun, is only shortened.
 func (t *table) limitFrom(now, from time.Time) time.Time {
 	end := t.findServiceEnd(now)
-	if !end.After(now) || !end.Before(from) {
+	if end.IsZero() || !end.Before(from) {
 		return from
 	}
 

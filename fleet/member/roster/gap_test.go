@@ -51,7 +51,7 @@ func TestJoinStartsWhenTheLastServingNodeStops(t *testing.T) {
 	f(5, newLeavingEntry("a", 8))
 	f(5, newLeavingEntry("a", 3), newServingEntry("b"))
 	f(5, newLeavingEntry("a", 3), newJoiningEntry("b", 2))
-	f(5, newJoiningEntry("a", 2))
+	f(1, newJoiningEntry("a", 2)) // no node serves
 }
 
 func TestPostponedJoinLeavesNoGap(t *testing.T) {
@@ -68,7 +68,7 @@ func TestPostponedJoinLeavesNoGap(t *testing.T) {
 	f(10, 1, newLeavingEntry("a", 12))
 	f(8, 1, newLeavingEntry("a", 8))
 	f(5, 0, newLeavingEntry("a", 5))
-	f(5, 0, newJoiningEntry("a", 5))
+	f(1, 0, newJoiningEntry("a", 5))
 }
 
 func TestPostponedJoinMovesForwardWhenTheLastNodeLeaves(t *testing.T) {

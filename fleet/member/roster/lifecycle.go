@@ -36,11 +36,10 @@ func (s Stage) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 //
 // Invariant: table.isDisplaced is set if and only if stage is Displaced.
 type lifecycle struct {
-	cfg       *Config
-	table     *table
-	outbox    *outbox
-	contact   *contactLog
-	isStarved func(now time.Time) bool // reports whether the node lacks the CPU time to join
+	cfg     *Config
+	table   *table
+	outbox  *outbox
+	contact *contactLog
 
 	stage        Stage
 	readyAt      time.Time // since when the node can serve; zero: it cannot, or is leaving
@@ -72,7 +71,7 @@ func (lc *lifecycle) tryJoin(now time.Time) {
 	}
 
 	// The clocks are compared first, because a node with a wrong one would be fenced right after its join.
-	if !lc.areClocksMeasured(now) || lc.table.peers.isSkewed(now, lc.cfg.MaxSkew) || lc.isOverloaded(now) {
+	if !lc.areClocksMeasured(now) || lc.table.peers.isSkewed(now, lc.cfg.MaxSkew) {
 		return
 	}
 	if lc.isNameTaken(now) {
@@ -102,18 +101,8 @@ func (lc *lifecycle) tryJoin(now time.Time) {
 	lc.advanceStage(now)
 }
 
-// A node that lacks CPU time would soon withdraw again, and in a large cluster the messages about
-// that can starve further nodes. So it joins only after its ticks have been on time for recoveryTime.
-const (
-	recoveryTime    = 2 * time.Second
-	maxRecoveryWait = 30 * time.Second // a node that is always short of CPU time must still join
-)
-
-// isOverloaded reports whether this node should delay its join. It does not if no other node serves.
-func (lc *lifecycle) isOverloaded(now time.Time) bool {
-	return lc.isStarved(now) && now.Sub(maxTime(lc.readyAt, lc.fencedAt)) < maxRecoveryWait &&
-		lc.table.findServiceEnd(now).IsZero()
-}
+// isYielding reports whether this node has announced the end of its window, and still serves.
+func (lc *lifecycle) isYielding() bool { return lc.stage == Leaving || lc.stage == SteppingAside }
 
 // areClocksMeasured reports whether the skew of every peer is known, or the wait for it has timed
 // out.

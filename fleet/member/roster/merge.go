@@ -39,6 +39,10 @@ func (r *Roster) refuteIfWrong(now time.Time, e Entry) {
 		return
 	}
 
+	if e.Down && r.inquiry.isOpen() {
+		r.inquiry.accusation = e
+		return
+	}
 	if e.Down {
 		r.falseDeaths++
 		r.contact.recordAccusation(now)
@@ -80,6 +84,9 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 		r.deaths.recordDeath(now, p, e.DownAt.Add(storeLag))
 	case p.Down && !e.Down:
 		r.contact.recordRevival(now)
+		if r.watch.isLarge() {
+			r.ticks.recordSlowPeer(now, p.Name)
+		}
 	}
 
 	if e.Seq > p.Seq {

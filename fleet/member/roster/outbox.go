@@ -1,6 +1,9 @@
 package roster
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // An outbox queues actions for the caller of the roster, and delivers this node's entry to each
 // peer until the peer acknowledges it.
@@ -37,10 +40,29 @@ func (o *outbox) announce(now time.Time) {
 	o.table.self.Seq++
 	o.table.changes++
 
+	// The new entry supersedes the one in earlier actions.
+	o.actions = slices.DeleteFunc(o.actions, func(a Action) bool {
+		return a.Do == Send && a.Entries[0].Name == o.cfg.Name && a.Entries[0].Instance == o.cfg.Instance
+	})
+
 	o.queueAction(Action{Do: Announce})
 	for _, p := range o.table.peers.listAlive(now) {
 		o.sendSelf(p, now)
 	}
+}
+
+// announceToWatched is like announce for a change that moves no key. The other peers get it through the
+// comparison of digests, unless they still have to acknowledge an earlier change.
+func (o *outbox) announceToWatched(now time.Time) {
+	for _, p := range o.table.peers {
+		if p.watchedSince.IsZero() && p.ackedSeq == o.table.self.Seq {
+			p.ackedSeq++
+		}
+	}
+
+	o.table.self.Seq++
+	o.table.changes++
+	o.resendUnacked(now)
 }
 
 // announceLoans replaces this node's loans and announces them.

@@ -5,38 +5,55 @@ import (
 	"time"
 )
 
-func TestStarvedNodeOfALargeClusterDelaysItsJoin(t *testing.T) {
-	// The ticks are a second apart until starvedUntil, and the node is ready from the first.
-	f := func(nodes int, peersServe bool, starvedUntil, want float64) {
+// newResumedRoster returns a serving node that was paused from 6 to 10 seconds.
+func newResumedRoster(t *testing.T) *Roster {
+	r := newTestRoster("a", "b")
+	r.receivePulses(at(0), "a", "b")
+	r.Ready(at(0))
+	r.run(0.25, 6, func(now time.Time) { r.receiveAcks(now, "a", "b"); r.receivePulses(now, "a", "b") })
+	r.drainActions()
+
+	r.Resume(at(10), at(6))
+	r.Tick(at(10))
+	if mayServe, _ := r.Permit(at(10)); mayServe || r.drainActions() != "sync a, sync b" {
+		t.Fatal("the node does not wait for its peers")
+	}
+	return r
+}
+
+func TestAPausedNodeWithdrawsOnlyIfAPeerHasTakenOver(t *testing.T) {
+	f := func(isFoundDead bool, responders []string, wantWindows string, wantIgnored time.Duration) {
 		t.Helper()
-		r, names := newTestRoster(), makeNames(nodes-1)
-		for _, name := range names {
-			e := newServingEntry(name)
-			if !peersServe {
-				e.From = time.Time{}
-			}
-			r.Learn(at(0), e)
+		r := newResumedRoster(t)
+		report := r.Self()
+		report.Down = isFoundDead
+		r.Learn(at(10), report)
+		for _, name := range responders {
+			r.RecordSync(name, at(10))
 		}
-		r.Tick(at(0))
-		now := 0.0
-		for r.Stage() == Viewing && now < 60 {
-			now += 0.25
-			if now < starvedUntil {
-				now += 0.75
-			}
-			r.receivePulses(at(now), names...)
-			r.Tick(at(now))
-			r.Ready(at(now))
+
+		r.Tick(at(11))
+		r.wantMembers(t, "a -3600, b -3600, "+wantWindows)
+		if mayServe, ignored := r.Permit(at(11)); !mayServe || ignored != wantIgnored {
+			t.Errorf("may serve: %t; ignores pauses of %s", mayServe, ignored)
 		}
-		if now != want {
-			t.Errorf("%d nodes, starved until %g s: the join is announced at %g s, want %g s", nodes, starvedUntil, now, want)
+		if hasAnnounced := r.Self().Seq > report.Seq; hasAnnounced != isFoundDead {
+			t.Errorf("has announced itself: %t", hasAnnounced)
 		}
 	}
-	f(17, true, 0, 0.25)
-	f(17, true, 5, 7)
-	f(17, true, 60, 31)
-	f(17, false, 5, 1)
-	f(16, true, 5, 1)
+
+	f(true, []string{"a"}, "me 5..6.001, me 16", 0)
+	f(true, nil, "me 5", maxIgnoredPause)
+	f(false, []string{"a"}, "me 5", maxIgnoredPause)
+	f(false, []string{"a", "b"}, "me 5", 0)
+}
+
+func TestASlowResponseIsNoWrongClock(t *testing.T) {
+	r := newTestRoster("a")
+	r.Compare(at(3), "a", Pulse{Instance: newServingEntry("a").Instance, Clock: at(0)}, 3*time.Second)
+	if skew, isMeasured := r.Skews(at(3))["a"]; skew != 0 || !isMeasured || r.Skew(at(3)) != 0 {
+		t.Errorf("the skew is %s; measured: %t", skew, isMeasured)
+	}
 }
 
 func TestPausesBeforeTheFirstSlotAreNoFlapping(t *testing.T) {

@@ -55,7 +55,7 @@ func TestOutboxResendsUntilAcknowledged(t *testing.T) {
 func TestWatchListDropsAPeerWhenItLeaves(t *testing.T) {
 	tab, _ := newTestTable("a", "b")
 	tab.peers[0].Until = at(1)
-	w := watchList{cfg: tab.cfg, table: tab, contact: &contactLog{}}
+	w := watchList{cfg: tab.cfg, table: tab, contact: &contactLog{}, ticks: &tickLog{}}
 	for second, want := range []int{2, 1} {
 		w.updateWatched(at(float64(second)))
 		if len(w.watched) != want {
@@ -68,7 +68,7 @@ func TestDeathLogReportsADeathOnce(t *testing.T) {
 	tab, out := newTestTable("a", "b")
 	d := deathLog{cfg: tab.cfg, table: tab, outbox: out}
 	d.markDown(epoch, tab.peers[0])
-	d.reportDeaths(at(1))
+	d.reportDeaths(at(1), false)
 	out.wantActions(t, "tell a", "tell b")
 	if first, second := d.drainRecent(), d.drainRecent(); len(first) != 1 || len(second) != 0 {
 		t.Errorf("deaths are %v, then %v", first, second)
@@ -77,7 +77,7 @@ func TestDeathLogReportsADeathOnce(t *testing.T) {
 
 func TestDetectorRepeatsProbesUntilTheSuspectIsSeen(t *testing.T) {
 	tab, out := newTestTable("a", "b")
-	d := detector{cfg: tab.cfg, table: tab, outbox: out}
+	d := detector{cfg: tab.cfg, table: tab, outbox: out, ticks: &tickLog{}}
 	d.suspectPeer(epoch, "a", idOf("a"))
 	d.checkSuspects(at(0.5))
 	out.wantActions(t, "ask b")
@@ -88,13 +88,13 @@ func TestDetectorRepeatsProbesUntilTheSuspectIsSeen(t *testing.T) {
 	out.wantActions(t)
 }
 
-func TestLifecycleJoinsAfterStarvationEnds(t *testing.T) {
+func TestLifecycleJoinsWithoutTheClockOfASilentPeer(t *testing.T) {
 	tab, out := newTestTable("a")
-	lc := lifecycle{cfg: tab.cfg, table: tab, outbox: out, contact: &contactLog{}, isStarved: at(10).After}
+	lc := lifecycle{cfg: tab.cfg, table: tab, outbox: out, contact: &contactLog{}}
 	lc.markReady(epoch)
-	lc.tryJoin(at(9))
+	lc.tryJoin(at(2.9))
 	out.wantActions(t)
-	lc.tryJoin(at(10))
+	lc.tryJoin(at(3))
 	lc.advanceStage(at(15))
 	out.wantActions(t, "announce", "tell a", "participate")
 }
@@ -113,7 +113,7 @@ func TestLenderAllowsOnePendingChange(t *testing.T) {
 func TestDigestSyncToleratesABriefMismatch(t *testing.T) {
 	tab, out := newTestTable("a")
 	tab.peers[0].watchedSince, tab.peers[0].differsSince = epoch, epoch
-	s := digestSync{table: tab, outbox: out}
+	s := digestSync{table: tab, outbox: out, ticks: &tickLog{}}
 	s.compareDigests(at(1), false, false)
 	out.wantActions(t)
 	s.compareDigests(at(1.25), false, false)

@@ -44,6 +44,12 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 		return
 	}
 
+	// Each watcher sees such a pause, also if it is too short for a verdict.
+	wasWatched := !peer.watchedSince.IsZero() && peer.pulsedAt.After(peer.watchedSince)
+	if rtt < 0 && wasWatched && r.watch.isLarge() && p.Clock.Sub(peer.lastClock) > r.cfg.Silence-lateTick {
+		r.ticks.recordSlowPeer(now, name)
+	}
+
 	peer.markSeen(now)
 	peer.lastClock = maxTime(peer.lastClock, p.Clock)
 	if rtt < 0 {
@@ -68,7 +74,7 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 // Disagreed returns how long the digest of some peer has differed from this node's, or 0 if none
 // differs.
 func (r *Roster) Disagreed(now time.Time) time.Duration {
-	if r.digests.agreedAt.IsZero() || !r.detector.tickedAt.After(r.digests.agreedAt) {
+	if r.digests.agreedAt.IsZero() || !r.ticks.tickedAt.After(r.digests.agreedAt) {
 		return 0
 	}
 	return now.Sub(r.digests.agreedAt)

@@ -58,6 +58,7 @@ type Roster struct {
 	// Each part depends only on parts above it.
 	table       *table
 	contact     *contactLog
+	ticks       *tickLog
 	outbox      *outbox
 	watch       *watchList
 	deaths      *deathLog
@@ -66,6 +67,9 @@ type Roster struct {
 	lender      lender
 	digests     digestSync
 	transitions transitionCounter
+
+	inquiry    inquiry
+	slowPeerAt time.Time // when a peer last seemed to be paused too
 
 	checksum    uint64 // of this node's pulses
 	falseDeaths int    // refuted so far
@@ -84,9 +88,9 @@ type Counts struct {
 // New returns a roster without peers.
 func New(cfg Config) *Roster {
 	cfg = cfg.withDefaults()
-	r := &Roster{cfg: &cfg, table: newTable(&cfg), contact: &contactLog{}}
+	r := &Roster{cfg: &cfg, table: newTable(&cfg), contact: &contactLog{}, ticks: &tickLog{}}
 	r.outbox = &outbox{cfg: r.cfg, table: r.table}
-	r.watch = &watchList{cfg: r.cfg, table: r.table, contact: r.contact}
+	r.watch = &watchList{cfg: r.cfg, table: r.table, contact: r.contact, ticks: r.ticks}
 	r.deaths = &deathLog{cfg: r.cfg, table: r.table, outbox: r.outbox}
 
 	r.detector = &detector{
@@ -96,16 +100,11 @@ func New(cfg Config) *Roster {
 		watch:   r.watch,
 		deaths:  r.deaths,
 		contact: r.contact,
+		ticks:   r.ticks,
 	}
-	r.lifecycle = lifecycle{
-		cfg:       r.cfg,
-		table:     r.table,
-		outbox:    r.outbox,
-		contact:   r.contact,
-		isStarved: r.detector.isStarved,
-	}
+	r.lifecycle = lifecycle{cfg: r.cfg, table: r.table, outbox: r.outbox, contact: r.contact}
 	r.lender = lender{cfg: r.cfg, table: r.table, outbox: r.outbox}
-	r.digests = digestSync{table: r.table, outbox: r.outbox, deaths: r.deaths}
+	r.digests = digestSync{table: r.table, outbox: r.outbox, deaths: r.deaths, ticks: r.ticks}
 	return r
 }
 
@@ -208,7 +207,7 @@ func (r *Roster) HasParticipants(now time.Time) bool { return r.table.hasPartici
 // Hears reports whether the lifeline to an incarnation is intact, so that no probe is needed.
 func (r *Roster) Hears(now time.Time, name string, instance Instance) bool {
 	p := r.table.peers.findPeer(name, instance)
-	return p != nil && !p.Down && r.watch.hasIntactLifeline(p, now)
+	return p != nil && !p.Down && p.hasLifeline(now, r.ticks.stretch(now, r.cfg.Silence/2))
 }
 
 // IsLarge reports whether the cluster had more than 16 nodes at the last Tick.

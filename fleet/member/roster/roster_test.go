@@ -136,7 +136,7 @@ func TestChangesOfForeignNodesApplyAtOnce(t *testing.T) {
 		t.Error("its keys count while it takes part, and only then")
 	}
 	r.run(5, 70, nil)
-	r.wantMembers(t, "me 8")
+	r.wantMembers(t, "me 6, me 8..8") // the join moves forward, because no node serves
 }
 
 // relayEntry returns e as it arrives from its node (0), through the gossip (1), or through a build

@@ -46,6 +46,7 @@ type watchList struct {
 	cfg     *Config
 	table   *table
 	contact *contactLog
+	ticks   *tickLog
 
 	watched    []*peerState // sorted by name
 	selection  validity     // of watched
@@ -118,9 +119,9 @@ func (w *watchList) selectWatched(peers []*peerState, isWide bool) map[*peerStat
 //
 // If all successors by hash are silent or have just died, the nodes after them may have died too,
 // and have no watcher left. An isolated node does not widen its watch: it would declare healthy peers dead
-// even faster.
+// even faster. A starved one could not afford the lifelines.
 func (w *watchList) findWideWatchEnd(now time.Time) (end time.Time) {
-	if now.Sub(w.contact.isolatedAt) < wideWatchDuration {
+	if now.Sub(w.contact.isolatedAt) < wideWatchDuration || w.ticks.isStrained(now) {
 		return time.Time{}
 	}
 	if end := w.silencedAt.Add(wideWatchDuration); now.Before(end) {
@@ -163,9 +164,9 @@ func (w *watchList) detectSilence(now time.Time) {
 // has added has a shorter timeout for its first pulse, but only once another peer has responded,
 // because this node may be the one that is cut off.
 func (w *watchList) isSilent(now time.Time, p *peerState) bool {
-	if !p.isProbed || p.seenAt.After(p.watchedSince) {
+	if !p.isProbed || p.seenAt.After(p.watchedSince) || w.ticks.isStrained(now) {
 		// A peer sends no pulses before it is watched, so earlier silence does not count.
-		return now.Sub(maxTime(p.seenAt, p.watchedSince)) > w.cfg.Silence
+		return now.Sub(maxTime(p.seenAt, p.watchedSince)) > w.ticks.stretch(now, w.cfg.Silence)
 	}
 	return now.Sub(p.watchedSince) > wideWatchSilence &&
 		slices.ContainsFunc(w.watched, func(o *peerState) bool { return o.seenAt.After(p.watchedSince) })
@@ -175,7 +176,11 @@ func (w *watchList) isSilent(now time.Time, p *peerState) bool {
 func (w *watchList) hasIntactLifeline(p *peerState, now time.Time) bool {
 	// With the defaults, half the timeout spans two pulses. A peer that another watcher has found silent has
 	// missed more, so the report of its death is accepted.
-	return !p.watchedSince.IsZero() && p.suspicion.since.IsZero() && now.Sub(p.seenAt) < w.cfg.Silence/2
+	return p.hasLifeline(now, w.cfg.Silence/2)
+}
+
+func (p *peerState) hasLifeline(now time.Time, maxSilence time.Duration) bool {
+	return !p.watchedSince.IsZero() && p.suspicion.since.IsZero() && now.Sub(p.seenAt) < maxSilence
 }
 
 // listWatchers returns the peers that watch this node if they run this build or a released one,

@@ -21,6 +21,10 @@ const (
 	// flapPollPeriod replaces pollPeriod while the node flaps, because the next flap may come soon.
 	flapPollPeriod = 2 * time.Second
 
+	// sharedFlapPause replaces it after a poll has found that the peers flap too. They are probably short of
+	// CPU time, which further polls would only use up.
+	sharedFlapPause = 30 * time.Second
+
 	// maxCompared is the number of peers that represent a larger cluster. A fault that all nodes share would
 	// otherwise make each node poll all others.
 	maxCompared = 16
@@ -82,6 +86,7 @@ type Detector struct {
 	contact    roster.Contact
 	flapsAlone bool // most peers had no interruption while this node was flapping
 
+	sharedAt time.Time // when a poll last found that its peers flap too
 	polledAt time.Time
 	polls    int // selects the peers
 
@@ -112,7 +117,8 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 func (d *Detector) planPoll(now time.Time, probers int) int {
 	elapsed := now.Sub(d.polledAt)
 	isDue := elapsed >= pollPeriod
-	isFlapCheckDue := d.contact.IsFlapping && !d.flapsAlone && elapsed >= flapPollPeriod
+	mayFlapAlone := d.contact.IsFlapping && !d.flapsAlone && now.Sub(d.sharedAt) >= sharedFlapPause
+	isFlapCheckDue := mayFlapAlone && elapsed >= flapPollPeriod
 	isSuspectCheckDue := isDue && len(d.lists.suspects) > 0
 
 	switch {
@@ -172,6 +178,11 @@ func (d *Detector) Record(now time.Time, c Check, own Report, peers map[string]R
 		// The majority is of all polled nodes and this one. A silent peer may share the fault,
 		// so it does not count as steady.
 		d.flapsAlone = 2*steady > len(c.Peers)+1
+
+		interrupted := len(peers) - steady
+		if interrupted > steady {
+			d.sharedAt = now
+		}
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 // performActions performs the roster's pending actions, and runs a round if the View has changed.
 func (n *Node) performActions() {
 	for _, a := range n.roster.Take() {
-		n.performAction(a)
+		if n.admitMessage(a) {
+			n.performAction(a)
+		}
 	}
 
 	if s := n.roster.Stage(); s != n.stage {
@@ -98,6 +100,7 @@ func (n *Node) sendEntries(to *Node, a roster.Action) {
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
 			for _, e := range a.Entries {
 				if e.Instance == n.instance {
+					delete(n.cpu.pending, messageID{roster.Send, a.Addr})
 					n.roster.Acked(n.clock(), to.Name, to.instance, e.Seq)
 				}
 			}
@@ -192,7 +195,7 @@ func (n *Node) serveRound() {
 	if at, ok := n.agenda.Next(); ok {
 		n.w.after(at.Sub(n.clock()), func() {
 			if alarm == n.alarm {
-				n.serveRound()
+				n.schedule(n.serveRound)
 			}
 		})
 	}

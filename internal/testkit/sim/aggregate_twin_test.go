@@ -19,6 +19,8 @@ type twin struct {
 	outputs     map[outputID][]timedValue                // in the order of their writes
 	histograms  [][3]wire.GroupID                        // the lowest bucket, the highest, and the count
 	ratios      [][2]wire.GroupID                        // two metrics with equal labels
+
+	mayLose bool // checkTotals accepts missing increases and markers
 }
 
 type outputID struct {
@@ -130,7 +132,7 @@ func (tw *twin) checkTotals(end, tolerance int64) string {
 		sums[id.group] += last.v
 		latest[id.group] = max(latest[id.group], last.t)
 
-		if last.t < end && tolerance == 0 && !isStale(points[len(points)-1].v) {
+		if last.t < end && tolerance == 0 && !tw.mayLose && !isStale(points[len(points)-1].v) {
 			return tw.name(id) + " ends without a marker"
 		}
 	}
@@ -139,7 +141,8 @@ func (tw *twin) checkTotals(end, tolerance int64) string {
 		cut := latest[group] - aggregateDelay.Milliseconds() - 1
 		want := tw.computeValue(group, cut)
 		allowed := want - tw.computeValue(group, cut-tolerance)
-		isWrong := group.Kind() != wire.Gauge && math.Abs(sums[group]-want) > allowed
+		isAcceptedLoss := tw.mayLose && sums[group] < want
+		isWrong := group.Kind() != wire.Gauge && !isAcceptedLoss && math.Abs(sums[group]-want) > allowed
 		if isWrong || latest[group] < end {
 			return fmt.Sprintf("%s adds up to %v at %d; want %v", tw.name(outputID{group: group}), sums[group], latest[group], want)
 		}

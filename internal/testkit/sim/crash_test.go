@@ -159,7 +159,7 @@ func TestANodeWithAWrongClockServesNothing(t *testing.T) {
 }
 
 // One or two nodes are paused for a random time while they or other nodes serve, join or leave.
-// Successors take over their slots and repeat only unreported ones. A resumed node serves no slot
+// Successors take over their slots and repeat only unreported ones. A resumed node repeats no slot
 // from before it resumed.
 func TestAPauseOfAnyLengthStaysWithinTolerances(t *testing.T) {
 	forEachSeed(t, 250, func(seed uint64) string {

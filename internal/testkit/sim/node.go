@@ -38,7 +38,8 @@ type Node struct {
 	buffered  []func() // input that arrived while it was starved
 	view      owner.View
 	agenda    *schedule.Agenda
-	lease     *schedule.Lease
+	loop      *schedule.Lease   // renewed by each tick
+	lease     *schedule.Lease   // renewed by each tick that permits serving
 	changes   int               // of the roster, at the agenda's last turn
 	isViewDue bool              // a tick has found changes that view lacks
 	pulse     roster.Pulse      // of the latest response since the last tick, or zero
@@ -52,6 +53,7 @@ type Node struct {
 	announced time.Time // when its last announcement of moves arrives
 	round     int       // calls of reconnectPeer
 	version   int       // of its labels
+	cpu       processor
 	monitor   monitor
 	pods      podWatches
 }
@@ -102,6 +104,7 @@ func (w *World) addNode(name, host string, skew time.Duration) *Node {
 		peers:    map[string]string{},
 		watching: map[roster.Instance]bool{},
 	}
+	n.loop = schedule.NewLease(leaseTimeout, n.clock())
 	n.lease = schedule.NewLease(leaseTimeout, n.clock())
 	n.version = w.rollout.version
 	n.monitor.node = n
@@ -158,7 +161,7 @@ func (n *Node) runEvery(d time.Duration, f func()) {
 			f()
 			n.performActions()
 		}
-		n.w.after(d, again)
+		n.w.after(d, func() { n.schedule(again) })
 	}
 
 	n.w.after(time.Duration(n.w.rnd.Int64N(int64(d))), again)
@@ -166,17 +169,26 @@ func (n *Node) runEvery(d time.Duration, f func()) {
 
 const lifelinesEvery = time.Second
 
-// tick is one iteration of the membership loop. It fences the node after a pause, ticks the roster
-// and updates the lifelines.
+// tick is one iteration of the membership loop. It ticks the roster, renews the leases and updates
+// the lifelines.
 func (n *Node) tick() {
-	if n.lease.Lapsed(n.clock()) {
-		n.roster.Fence(n.clock(), n.lease.Served())
+	wasWaiting := n.lease.Lapsed(n.clock())
+	if n.loop.Lapsed(n.clock()) {
+		n.roster.Resume(n.clock(), n.lease.Served())
 	}
 
 	n.roster.Tick(n.clock())
-	n.lease.Renew(n.clock())
 	n.pulse = roster.Pulse{}
 	n.isViewDue = n.changes != n.roster.Changes()
+
+	mayServe, ignoredPause := n.roster.Permit(n.clock())
+	n.loop.RenewFor(n.clock(), ignoredPause)
+	if mayServe {
+		n.lease.RenewFor(n.clock(), ignoredPause)
+	}
+	if wasWaiting {
+		n.serveRound()
+	}
 
 	if c := n.roster.Changes(); c != n.linked || n.w.now.Sub(n.linkedAt) >= lifelinesEvery {
 		n.linked = c
@@ -197,9 +209,9 @@ func (n *Node) keepLifelines() {
 		if !n.watching[e.Instance] {
 			n.watching[e.Instance] = true
 			n.w.watchers[e.Instance] = append(n.w.watchers[e.Instance], n)
-			if to := n.w.byAddr[e.Addr]; to == nil || !to.alive || to.instance != e.Instance {
-				n.w.after(redialTime, func() { n.redialPeer(e) })
-			}
+		}
+		if to := n.w.byAddr[e.Addr]; to == nil || !to.alive || to.instance != e.Instance {
+			n.w.after(redialTime, func() { n.redialPeer(e) })
 		}
 	}
 
@@ -226,7 +238,8 @@ func (n *Node) Kill() {
 	e := n.roster.Self()
 	for _, p := range n.w.watchers[n.instance] {
 		if p.watching[n.instance] && !n.w.isBlocked(n.Host, p.Host) {
-			n.w.after(n.w.drawDelay()+redialTime, func() { p.redialPeer(e) })
+			redial := func() { p.redialPeer(e) }
+			n.w.after(n.w.drawDelay()+redialTime, func() { p.deliverInput(redial) })
 		}
 	}
 }
@@ -276,6 +289,7 @@ func (n *Node) Pause(d time.Duration) {
 // Starve keeps the process off the CPU for d. Unlike Pause, it loses no input:
 // messages wait in the socket buffers until the process runs again.
 func (n *Node) Starve(d time.Duration) {
+	n.w.traceEvent("  " + n.Name + " is starved for " + d.String())
 	n.Pause(d)
 	n.starved = true
 	n.w.after(d, func() {
@@ -291,13 +305,15 @@ func (n *Node) Starve(d time.Duration) {
 // deliverInput runs f in the process and performs the resulting actions. A starved
 // process runs f later; a paused or dead one never does.
 func (n *Node) deliverInput(f func()) {
-	switch {
-	case n.isRunning():
-		f()
-		n.performActions()
-	case n.starved:
-		n.buffered = append(n.buffered, f)
-	}
+	n.schedule(func() {
+		switch {
+		case n.isRunning():
+			f()
+			n.performActions()
+		case n.starved:
+			n.buffered = append(n.buffered, f)
+		}
+	})
 }
 
 // sendPulses sends a pulse along every lifeline that others keep to n.
@@ -354,13 +370,16 @@ func (n *Node) syncRoster(to *Node) {
 		if !to.alive {
 			return
 		}
+		to.roster.Heard(to.clock(), n.Name, n.instance)
 		to.mergeEntries(n, mine...)
 
 		theirs := to.roster.Entries()
 		p := to.makeResponsePulse()
 		n.w.send(to, n, func() {
+			delete(n.cpu.pending, messageID{roster.Sync, addrOf(to.Host)})
 			n.mergeEntries(to, theirs...)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
+			n.roster.RecordSync(to.Name, sent.Add(n.skew))
 		})
 	})
 }

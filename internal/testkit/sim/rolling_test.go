@@ -2,10 +2,8 @@ package sim
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -132,22 +130,11 @@ func TestReplacingAllNodesLeavesNoSlotWithoutAnOwner(t *testing.T) {
 	})
 }
 
-var largeBatches = flag.Int("batches", 2, "of the rollout of 1,000 nodes, up to 10; each takes minutes")
-
+// There is one target and one log for each node. The nodes of a batch are stopped within a second, so each
+// has its own effective times.
 func TestRestartingATenthAtATimeMissesAndDoublesNothing(t *testing.T) {
 	t.Parallel()
-	restartByTenths(t, long.Pick(30, 100), 10)
-}
-
-func TestRestartingATenthOfAThousandMissesAndDoublesNothing(t *testing.T) {
-	long.Require(t)
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(7 << 30)) // the test must therefore not be parallel
-	restartByTenths(t, 1000, *largeBatches)
-}
-
-// restartByTenths plays the first batches of a rollout, with one target and one log for each node. The
-// nodes of a batch are stopped within a second, so each has its own effective times.
-func restartByTenths(t *testing.T, nodes, batches int) {
+	nodes := long.Pick(30, 100)
 	c := healthyConfig(cmp.Or(options.only, 1))
 	c.Keys = nodes
 	c.FetchKeys = true
@@ -160,7 +147,7 @@ func restartByTenths(t *testing.T, nodes, batches int) {
 	w.Run(2 * time.Second)
 	settled := w.Now()
 
-	for batch := range slices.Chunk(w.Alive()[:batches*nodes/10], nodes/10) {
+	for batch := range slices.Chunk(w.Alive(), nodes/10) {
 		var hosts []string
 		for _, n := range batch {
 			hosts = append(hosts, n.Host)

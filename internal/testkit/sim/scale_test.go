@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
@@ -123,6 +124,25 @@ func TestIdleTrafficOfANodeDoesNotGrowBeyondSixteenNodes(t *testing.T) {
 	for _, nodes := range []int{17, 32, 100} {
 		if lifelines, requests := measure(nodes); lifelines > maxLifelines || requests > maxRequests {
 			t.Errorf("%d nodes: %d lifelines and %g requests each; 16 nodes: %d and %g", nodes, lifelines, requests, maxLifelines, maxRequests)
+		}
+	}
+}
+
+func TestAReloadOfAllNodesCostsFewRequests(t *testing.T) {
+	t.Parallel()
+	w := newSettledWorld(1, 60)
+	before := w.requests
+	for _, n := range w.Alive() {
+		n.roster.SetConfig(n.clock(), 7)
+	}
+	w.Run(10 * time.Second)
+
+	if each := (w.requests - before) / len(w.nodes); each > 25 {
+		t.Errorf("each node has sent %d requests", each)
+	}
+	for _, n := range w.Alive() {
+		if slices.ContainsFunc(n.roster.Entries(), func(e roster.Entry) bool { return e.Config != 7 }) {
+			t.Errorf("%s has missed a reload", n.Name)
 		}
 	}
 }

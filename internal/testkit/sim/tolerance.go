@@ -78,8 +78,8 @@ func (w *World) allowMiss(s time.Time, used map[int]bool) bool {
 	return false
 }
 
-// FindStaleSlot describes the first slot that a process served after a pause although it was due earlier,
-// or returns "". It checks the pauses from since on that were long enough to notice.
+// FindStaleSlot describes the first slot that a process served after a pause although its successor
+// has, or returns "". It checks the pauses from since on that were long enough to notice.
 func (w *World) FindStaleSlot(since time.Duration) string {
 	for _, e := range w.interruptions {
 		if e.woke.Sub(e.at) <= leaseTimeout+tickEvery || e.at.Sub(w.start) < since {
@@ -91,8 +91,9 @@ func (w *World) FindStaleSlot(since time.Duration) string {
 		for i := range w.keys {
 			for s := range w.slotsBetween(i, from, to) {
 				got := w.findSlotRecord(i, s)
+				isRepeated := got.count > 1 && !w.isDuplicateAllowed(s, got)
 				for k, n := range got.by[:got.countDetailed()] {
-					if n == e.node && !got.at[k].Before(e.woke) {
+					if n == e.node && !got.at[k].Before(e.woke) && isRepeated {
 						return fmt.Sprintf("%s woke at %s: %s", n.Name, e.woke.Sub(w.start), w.describeSlot(i, s))
 					}
 				}

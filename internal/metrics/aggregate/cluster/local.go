@@ -15,6 +15,7 @@ type localShard struct {
 
 	isOwned    bool
 	ownedSince int64
+	pausedFor  int64 // the time since then in which this node did not run
 	owner      *peer // nil if this node or no node owns the shard
 	successor  *peer // of an owned shard; may be nil
 
@@ -103,6 +104,7 @@ func (n *Node) setOwner(s *localShard, isOwned bool, remote *peer) {
 	switch {
 	case isOwned:
 		s.ownedSince = n.now
+		s.pausedFor = 0
 		if s.standby != nil {
 			s.standby = s.standby.as(wire.Released)
 		}

@@ -24,6 +24,10 @@ const (
 	// Final for that long. Otherwise a planned move during an outage would start new runs.
 	stateTimeout = 12_000 // for which a new owner waits for a Final
 
+	// pauseCheckInterval is the longest time between two calls of Advance in a cluster. With stateTimeout, it
+	// must be less than the time from the start of a pause to the first write of a successor.
+	pauseCheckInterval = 1_000
+
 	// queueTimeout allows for several retries. It is short because it may delay the first write after any
 	// move.
 	queueTimeout = 2_000 // for which it waits for queued samples
@@ -108,13 +112,14 @@ type Node struct {
 	tickets, confirmed int // see Plan.Ticket
 	partsInFlight      int
 
-	now        int64 // of the latest Advance
-	wakeAt     int64
-	sealAt     int64 // when unsent samples are sent next
-	hasUnsent  bool
-	firstShard int // of the next request; it rotates, so that no shard starves
-	hasChanged bool
-	plan       Plan
+	now          int64 // of the latest Advance
+	pauseCheckAt int64 // a later Advance follows a pause; 0: there are no peers
+	wakeAt       int64
+	sealAt       int64 // when unsent samples are sent next
+	hasUnsent    bool
+	firstShard   int // of the next request; it rotates, so that no shard starves
+	hasChanged   bool
+	plan         Plan
 }
 
 // New returns a Node that owns no shards before the first Advance. The caller must call SetTiming.
@@ -168,6 +173,7 @@ func (n *Node) Advance(at time.Time) Plan {
 	n.wakeAt = n.findNextWrite(n.now)
 	n.points = slices.Delete(n.points, 0, len(n.points))
 	n.queueStaged()
+	n.allowForPause()
 
 	// The owners and the placement are settled before any write, so that no shard counts
 	// another one's inputs.

@@ -11,6 +11,10 @@ import (
 const (
 	maxRequestBytes = 960 << 10 // leaves room in the limit of the cluster's requests
 	pieceBytes      = 256 << 10 // well below maxRequestBytes, so a piece of a state fits beside other parts
+
+	// probesPerRound is the mean number of idle peers that a node probes in one interval, at most. The requests
+	// of a cluster would otherwise grow with the square of its nodes.
+	probesPerRound = 16
 )
 
 // ErrNoComponent is the error of a request to a node that has responded that it lacks the component.
@@ -228,9 +232,11 @@ func (n *Node) updatePeer(p *peer, hasResponse, lacks, hasFailed bool) {
 		p.lacks = lacks
 	}
 
-	p.probeAt = n.findNextWrite(n.now)
+	// The View shows restarts and reloads, so these probes only have to find a changed module.
+	rounds := int64(len(n.peers) / probesPerRound)
+	p.probeAt = n.findNextWrite(n.now) + rounds*n.interval
 	if p.lacks || !hasResponse {
-		p.probeAt = n.now + recheckLacking
+		p.probeAt = n.now + (1+rounds)*recheckLacking
 	}
 	n.wake(p.probeAt)
 }

@@ -63,6 +63,10 @@ func (n *Node) updatePeers(now time.Time) {
 		if p == nil {
 			p = &peer{}
 		}
+		if m.Config != p.member.Config { // it may have gained or lost the component
+			p.probeAt = 0
+		}
+
 		p.member = m
 		p.lacks = p.lacks || m.Foreign
 		peers = append(peers, p)

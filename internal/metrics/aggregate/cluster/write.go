@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -38,6 +39,31 @@ func (n *Node) writeShards() bool {
 		}
 	}
 	return true
+}
+
+// allowForPause delays the writes after a pause of this node. Another node may have written its shards, and
+// the increases would count twice without that node's state. Such a state arrives only while this node runs.
+func (n *Node) allowForPause() {
+	pause := n.now - cmp.Or(n.pauseCheckAt, n.now)
+	n.pauseCheckAt = 0
+	if len(n.view.Members()) < 2 {
+		return
+	}
+
+	n.pauseCheckAt = n.now + pauseCheckInterval
+	n.wake(n.pauseCheckAt)
+	if pause < pauseCheckInterval {
+		return
+	}
+
+	for i := range n.shards {
+		n.shards[i].pausedFor += pause
+	}
+
+	// A successor starts a run after stateTimeout at the earliest.
+	if pause > stateTimeout {
+		n.heldUntil = n.now + stateTimeout
+	}
 }
 
 // findCut returns the time of the latest sample that counts in a write. It is just before the delay, which
@@ -96,7 +122,7 @@ func (n *Node) tryStartRun(s *localShard) {
 	}
 
 	// A new run renames the counters, so a Final gets stateTimeout to arrive even if the write is then late.
-	if start := max(first, s.ownedSince+stateTimeout); n.now < start {
+	if start := max(first, s.ownedSince+s.pausedFor+stateTimeout); n.now < start {
 		n.wake(start)
 		return
 	}
@@ -185,6 +211,7 @@ func (n *Node) clearShard(s *localShard) {
 	s.standby = nil
 	s.fragments = nil
 	s.ownedSince = n.now
+	s.pausedFor = 0
 	n.repeatDescriptors(s)
 	n.hasChanged = true
 }

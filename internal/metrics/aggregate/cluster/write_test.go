@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 // runInterval adds values, and makes the writes at the given second.
 func (n *testNode) runInterval(second int) Plan {
 	n.addValues(afterSeconds(second-5), float64(second))
+	n.pauseCheckAt = 0 // the skipped calls of Advance are no pause
 	return n.Advance(afterSeconds(second))
 }
 
@@ -48,5 +50,33 @@ func TestAWriteKeepsTheCheckpointsInARequest(t *testing.T) {
 	n.runInterval(40)
 	if len(r.pieces) == 0 || !bytes.Equal(r.AppendBody(nil), before) {
 		t.Errorf("the request has %d checkpoints; want some, and no change", len(r.pieces))
+	}
+}
+
+func TestIdlePeersAreProbedAfterAReloadAndOtherwiseRarely(t *testing.T) {
+	members := []owner.Member{{Name: "a", From: afterSeconds(3600)}}
+	for i := range 100 {
+		members = append(members, owner.Member{Name: fmt.Sprint("peer-", i)})
+	}
+
+	n := newTestNode("run")
+	countProbes := func(from, to int) (count int) {
+		n.SetView(owner.NewView(members...))
+		for second := from; second < to; second++ {
+			for _, r := range n.Advance(afterSeconds(second)).Requests {
+				n.Complete(afterSeconds(second), r, wire.EncodeResponse([]wire.Verdict{wire.Accepted}), nil)
+				count++
+			}
+		}
+		return count
+	}
+
+	if got := countProbes(0, 50); got != 100 {
+		t.Errorf("%d probes in five intervals; want one for each peer", got)
+	}
+
+	members[1].Config = 7
+	if got := countProbes(50, 51); got != 1 {
+		t.Errorf("%d probes after one reload", got)
 	}
 }

@@ -1,0 +1,90 @@
+package roster
+
+import "time"
+
+const (
+	// lateTick is three regular ticks, so ordinary jitter does not count.
+	lateTick = 750 * time.Millisecond
+
+	// starvationPeriod is how long a sign of too little CPU time counts. It links the pauses of an overloaded
+	// host, and lets a cluster detect failures at full speed soon after them.
+	starvationPeriod = 30 * time.Second
+
+	// starvedPatience multiplies the timeouts of a starved node. Its peers are probably slow too, and each
+	// false death costs all nodes two messages. It still has to take over from a host that has failed.
+	starvedPatience = 4
+)
+
+// A tickLog finds a shortage of CPU time from the intervals between the calls of Tick.
+type tickLog struct {
+	tickedAt  time.Time
+	lateAt    time.Time     // of the latest tick that was late
+	starvedAt time.Time     // of the latest one that followed another late one
+	delays    time.Duration // the sum of the results of recordTick in that series of late ticks
+
+	slowPeer   string // the latest peer of a large cluster that seemed dead, and was not
+	slowPeerAt time.Time
+	strainedAt time.Time // when that last happened to a second peer
+}
+
+// recordTick returns by how much the interval since the previous tick exceeds lateTick, or 0.
+func (l *tickLog) recordTick(now time.Time) (excess time.Duration) {
+	if !l.tickedAt.IsZero() {
+		excess = max(now.Sub(l.tickedAt)-lateTick, 0)
+	}
+	l.tickedAt = now
+	if excess == 0 {
+		return 0
+	}
+
+	// A single pause may be chance, such as the migration of a virtual machine.
+	if now.Sub(l.lateAt).Abs() < starvationPeriod {
+		l.starvedAt = now
+	} else {
+		l.delays = 0
+	}
+
+	l.delays += excess
+	l.lateAt = now
+	return excess
+}
+
+func (l *tickLog) isStarved(now time.Time) bool { return now.Sub(l.starvedAt).Abs() < starvationPeriod }
+
+// recordSlowPeer records that a peer of a large cluster has seemed dead. The scheduler of a busy host favours
+// idle processes, so this node may notice a shortage only by its peers.
+func (l *tickLog) recordSlowPeer(now time.Time, name string) {
+	if name != l.slowPeer && now.Sub(l.slowPeerAt).Abs() < starvationPeriod {
+		l.strainedAt = now
+	}
+
+	l.slowPeer = name
+	l.slowPeerAt = now
+}
+
+// isStrained reports whether this node or several of its peers are short of CPU time.
+func (l *tickLog) isStrained(now time.Time) bool {
+	return l.isStarved(now) || now.Sub(l.strainedAt).Abs() < starvationPeriod
+}
+
+// stretch returns a timeout, which is longer under strain.
+func (l *tickLog) stretch(now time.Time, timeout time.Duration) time.Duration {
+	if l.isStrained(now) {
+		return starvedPatience * timeout
+	}
+	return timeout
+}
+
+// IsOverloaded reports whether this is a large cluster that is short of CPU time. A message to all peers would
+// then delay further nodes.
+func (r *Roster) IsOverloaded(now time.Time) bool {
+	return r.watch.isLarge() && r.ticks.isStrained(now)
+}
+
+// minReportedDelays keeps a few hiccups from failing the status.
+const minReportedDelays = 2 * time.Second
+
+// IsStarved reports whether this node has repeatedly had to wait for CPU time, for seconds in total.
+func (r *Roster) IsStarved(now time.Time) bool {
+	return r.ticks.isStarved(now) && r.ticks.delays >= minReportedDelays
+}
