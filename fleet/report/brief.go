@@ -6,6 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/atomictime"
 )
 
 // A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically
@@ -29,6 +30,9 @@ type briefExchange struct {
 	overview   *cell.Cell[overview] // from the last collection
 	cache      briefCache           // belongs to Run
 	peersAreUp atomic.Bool          // the last briefs have ruled out failing targets
+
+	surveyedAt   time.Time       // when all briefs were last requested; belongs to Run
+	standInUntil atomictime.Time // see findCheck
 }
 
 // buildBrief returns this node's brief.

@@ -30,7 +30,7 @@ func TestClusterAtRestRequestsNoBriefsAndStillFindsFaults(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWatchingCluster(t, size)
 			w.connectChecksums()
-			counter := countRequests(w.nodes["n000"])
+			counter := countRequests(w.nodes["n002"])
 			defer w.run()()
 			expectRest := func() {
 				t.Helper()
@@ -41,7 +41,7 @@ func TestClusterAtRestRequestsNoBriefsAndStillFindsFaults(t *testing.T) {
 			}
 			expectRest()
 			w.nodes["n003"].setTargets(newAddresses(10)...)
-			w.waitForAll(3*interval, "different targets", func(node string) bool { return len(w.coverage(node).Disagree) == 1 })
+			w.waitForAll(w.findDetectionLimit(), "different targets", func(node string) bool { return len(w.coverage(node).Disagree) == 1 })
 			w.setTargets(func(string) []string { return newAddresses(20) })
 			w.waitForAll(maxCheckInterval, "equal targets", func(node string) bool {
 				c := w.coverage(node)

@@ -23,6 +23,7 @@ const (
 // A checkResult is the result of checkFleet.
 type checkResult struct {
 	at       time.Time
+	scope    scope
 	coverage []Coverage
 	silent   int     // number of divvy nodes that did not respond
 	drift    []Drift // the persistent differences
@@ -57,14 +58,20 @@ func newChecker(cfg *Config, p *poller, local *localTargets, briefs *briefExchan
 // next check.
 func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time.Duration) {
 	isChurning := time.Since(c.viewChangedAt) < settleTime || hasChangeNearby(c.cfg.View.Load(), c.cfg.Now())
-	polled, minDelay := c.briefs.collectBriefs(ctx, isChurning)
+	polled, scope := c.briefs.collectBriefs(ctx, isChurning)
 
 	now := c.cfg.Now()
 	view := c.cfg.View.Load()
-	result = checkResult{at: now, coverage: []Coverage{}, silent: countSilent(polled.silent)}
+	result = checkResult{at: now, scope: scope, coverage: []Coverage{}, silent: countSilent(polled.silent)}
 	result.drift = c.drift.checkConfigs(now, polled.responses)
 	c.hasSeenRollout = c.hasSeenRollout || !c.drift.since.IsZero()
 	result.hasSeenRollout = c.hasSeenRollout
+
+	// A sample does not show which nodes are the minority, or whether a rollout is still in progress.
+	c.coverage.isSample = scope == watchedPeers
+	if c.coverage.isSample {
+		result.drift = nil
+	}
 
 	digests := groupDigests(polled.responses, view, now)
 	addPeaks(digests, c.briefs.overview.Load().Peaks)
@@ -88,8 +95,20 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 	}
 	c.coverage.last = now
 
-	interval = max(interval, minDelay, time.Duration(len(polled.responses))*checkIntervalPerNode)
-	return result, min(untilNext(c.cfg.Now(), interval), max(recheck, minRecheckDelay))
+	// The limit applies last, so that no fault can raise the rate of requests.
+	limit := c.findMinDelay(scope, len(polled.responses)+result.silent, isChurning)
+	return result, max(min(untilNext(c.cfg.Now(), interval), recheck), limit)
+}
+
+// findMinDelay returns the least time until the next check, after one that has polled so many nodes.
+func (c *checker) findMinDelay(s scope, polled int, isChurning bool) time.Duration {
+	delay := max(minRecheckDelay, time.Duration(polled)*checkIntervalPerNode)
+
+	followsDifference := s == largeCluster && c.briefs.overview.Load().Differs
+	if isChurning && s != smallCluster && !followsDifference {
+		return max(delay, churnCheckInterval)
+	}
+	return delay
 }
 
 // countSilent returns the number of silent nodes that run divvy.

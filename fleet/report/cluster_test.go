@@ -213,9 +213,17 @@ func (tc *testCluster) run() (stop func()) {
 	}
 }
 
+// findCheck returns the check that the status of a node uses, without the cost of a poll.
+func (tc *testCluster) findCheck(node string) checkResult {
+	if own := tc.nodes[node].lastCheck.Load(); own.scope != watchedPeers {
+		return own
+	}
+	return tc.nodes[tc.names[0]].lastCheck.Load()
+}
+
 // coverage returns the coverage of the component that a node reports.
 func (tc *testCluster) coverage(node string) Coverage {
-	for _, c := range tc.nodes[node].lastCheck.Load().coverage {
+	for _, c := range tc.findCheck(node).coverage {
 		if c.Component == component {
 			return c
 		}

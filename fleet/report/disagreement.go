@@ -14,6 +14,7 @@ import (
 type coverageTracker struct {
 	comparer *targetComparer
 
+	isSample   bool      // the briefs are those of a few nodes, and another node compares the targets
 	last       time.Time // when the briefs were last compared; zero: never
 	components map[string]*disagreement
 }
@@ -82,7 +83,7 @@ func (t *coverageTracker) checkCoverage(ctx context.Context, c *componentDigests
 	}
 
 	// Partial lists differ by design; a pairChecker compares them.
-	if c.isPartial || c.isConsistent() {
+	if c.isPartial || t.isSample || c.isConsistent() {
 		delete(t.components, c.component)
 		return out, 0
 	}
@@ -180,10 +181,10 @@ func (s *faultState) afterComparison(p *coverage.Place, since time.Time) *faultS
 }
 
 // untilNextReport returns the time until the first comparison is due or the next fault outlasts the
-// grace period. It returns 0 if all faults are already reported.
+// grace period. It returns 0 if all faults are already reported, or if the first comparison has failed.
 func (d *disagreement) untilNextReport(now time.Time) time.Duration {
 	if d.compared.IsZero() {
-		return max(d.since.Add(d.gracePeriod/2).Sub(now), time.Millisecond)
+		return max(d.since.Add(d.gracePeriod/2).Sub(now), 0)
 	}
 
 	var next time.Duration

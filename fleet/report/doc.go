@@ -27,9 +27,9 @@
 //
 // # Beyond 16 nodes
 //
-// A node in a stable cluster polls only the peers that it watches. A node that finds a difference
-// polls all peers and sets a flag in its own brief, so its watchers do the same until the nodes
-// agree again. While the View keeps changing, only targets and configurations count as differences
+// A node polls only the peers that it watches. The first serving node by name polls all peers, and the
+// others take coverage and drift from its status.
+// While the View keeps changing, only targets and configurations count as differences
 // (scope.go). The lists of failing targets also come from the watched peers; a node with failing
 // targets requests the lists of all peers after a change of the View (handover.go).
 //

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"time"
 
@@ -75,15 +74,9 @@ func findUnsharedHosts(nodes []Node) map[string]string {
 	for i := range nodes {
 		n := &nodes[i]
 		hasUnshared := slices.ContainsFunc(n.Targets, func(d Digest) bool { return !d.Clustered })
-		if !hasUnshared || !n.Until.IsZero() {
-			continue
+		if hasUnshared && n.Until.IsZero() {
+			hosts[n.Name] = findHost(n.Addr)
 		}
-
-		host, _, _ := net.SplitHostPort(n.Addr)
-		if fingerprint.IsLoopback("//" + n.Addr) {
-			host = "localhost"
-		}
-		hosts[n.Name] = host
 	}
 	return hosts
 }

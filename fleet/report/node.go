@@ -66,6 +66,10 @@ type Node struct {
 
 	UnlistedHosts []string `json:"unlistedHosts,omitempty"` // owned hosts whose pods its shared discovery has not listed
 
+	// In a cluster of more than 16 nodes, one node compares all others and reports the result.
+	Coverage []Coverage `json:"coverage,omitzero"`
+	Drift    []Drift    `json:"drift,omitempty"`
+
 	Balance *balance.State `json:"balance,omitempty"` // load distribution of the cluster; only the adviser reports it
 	Scale   *scale.Result  `json:"scale,omitempty"`   // the nodes that the cluster needs; nil: not known
 }

@@ -236,9 +236,16 @@ func (r *Reporter) Node() Node {
 		n = r.cfg.Describe()
 	}
 
+	check := r.lastCheck.Load()
+	n.Pairs = check.pairs
+	if check.scope == largeCluster {
+		n.Coverage = check.coverage
+		n.Drift = check.drift
+	}
+
 	inv := r.local.loadSummary()
 	n.Targets = r.local.markPartial(inv.digests())
-	n.Pairs = r.lastCheck.Load().pairs
+	n.Conditions = slices.Concat(n.Conditions, listLoopbackNotes(inv, r.poller.listPeers()))
 	inv.copyLoadTo(&n.Load)
 	n.Down = r.outages.groupFailing()
 	n.Events = r.timeline.listRecentEvents(r.cfg.Now())
@@ -288,7 +295,7 @@ func (r *Reporter) Fleet(ctx context.Context) Fleet {
 	polled := r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
 		ctx := detachContext(ctx)
 		polled := pollAll(ctx, r.poller, request{Want: wantNode}, r.Node)
-		r.configDiffs.fetchDifferences(ctx, updateDrift(r.lastCheck.Load().drift, polled.values()), polled.values())
+		r.configDiffs.fetchDifferences(ctx, updateDrift(r.findCheck(polled).drift, polled.values()), polled.values())
 		r.duplicates.update(ctx, polled.values())
 		return polled
 	})
@@ -314,7 +321,7 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 
 // buildFleet merges the nodes' responses with the result of the last check.
 func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
-	found := r.lastCheck.Load()
+	found := r.findCheck(polled)
 	f := Fleet{
 		At:       r.cfg.Now(),
 		Asked:    r.cfg.Self,

@@ -3,6 +3,7 @@ package report
 // Values of Problem.Runbook. A test checks each string of this file that begins with "runbooks#".
 const (
 	runbookAbandoned        = "runbooks#a-queue-is-abandoned"
+	runbookCPUShortage      = "runbooks#a-node-is-short-of-cpu-time"
 	runbookDataFails        = "runbooks#divvydatafails"
 	runbookDeadNode         = "runbooks#a-node-has-died"
 	runbookDrift            = "runbooks#divvyclusterconfigurationdrift"

@@ -8,13 +8,18 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// In a large cluster, a node at rest requests briefs only from the peers that it watches. These
-// links connect all nodes, so any difference shows on at least one link. The node that finds it
-// requests all briefs, and sets Differs in its own brief. Its watchers then do the same.
-//
-// A node sets Differs only for a difference that it has seen itself. So the flag cannot keep
-// itself alive after the nodes agree again.
+// In a large cluster, a node requests briefs only from the peers that it watches. One node, the surveyor,
+// also requests all briefs and compares the targets. Its status has the result for the other nodes. So a
+// difference, as in every rollout, costs requests in proportion to the nodes, and not to their square.
 const (
+	// surveyInterval is the time between two polls of all nodes while they agree. It is a quarter of the
+	// default scrape interval, for which a difference must last anyway.
+	surveyInterval = 15 * time.Second
+
+	// standInPeriod is how long a node surveys after a request for the status has found no surveyor. It
+	// exceeds driftGracePeriod.
+	standInPeriod = 5 * time.Minute
+
 	// maxSmallPeers is the number of peers of a node in the largest small cluster.
 	maxSmallPeers = 15
 
@@ -22,10 +27,9 @@ const (
 	// two nodes, and makes an outdated peak expire.
 	maxHops = 16
 
-	// While nodes of a large cluster join or leave, Views differ all the time, and each node would
-	// poll all others. So Views are not compared until this node's has been the same for
-	// settleTime, and briefs are requested every churnCheckInterval while they show no other
-	// difference.
+	// While nodes of a large cluster join or leave, Views differ all the time. So they are not compared
+	// until this node's has been the same for settleTime, and briefs are requested every
+	// churnCheckInterval unless the surveyor finds another difference.
 	settleTime         = 6 * time.Second
 	churnCheckInterval = 2 * maxCheckInterval
 )
@@ -43,44 +47,79 @@ type peakCount struct {
 	Hops  int `json:"hops"` // the distance to a node that has so many
 }
 
+// A scope is the part of the cluster that a node compares.
+type scope uint8
+
+const (
+	smallCluster scope = iota // all nodes
+	largeCluster              // all nodes, on behalf of the others
+	watchedPeers
+)
+
 // collectBriefs requests the briefs that one comparison needs, and updates this node's overview.
-// It also returns the least time until the next comparison.
-func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (briefs pollResult[brief], minDelay time.Duration) {
+func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (briefs pollResult[brief], s scope) {
 	peers, isLarge := e.poller.listWatched()
-	var found overview
-	if isLarge {
-		briefs, minDelay = e.pollLargeCluster(ctx, peers, isChurning)
-		found.Differs = hasDifference(briefs.responses, e.cfg.View.Load(), e.cfg.Now())
-		found.Peaks = mergePeaks(briefs.responses)
+	switch {
+	case !isLarge:
+		s = smallCluster
+	case e.isSurveyor():
+		s = largeCluster
+	default:
+		s = watchedPeers
+	}
+
+	isSurveyDue := e.overview.Load().Differs || time.Since(e.surveyedAt) >= surveyInterval
+	if s == largeCluster && isSurveyDue {
+		e.surveyedAt = time.Now()
+		briefs = pollAll(ctx, e.poller, request{Want: wantBrief}, e.buildBrief)
 	} else {
 		briefs = e.pollWatched(ctx, peers)
 	}
 
-	e.publishOverview(briefs.responses[0].value, found)
-	e.peersAreUp.Store(rulesOutOutages(briefs.responses[1:]))
-	return briefs, minDelay
-}
-
-// pollLargeCluster returns the briefs of the watched peers if they stand for all nodes, and
-// otherwise the briefs of all peers. It also returns the least time until the next comparison.
-func (e *briefExchange) pollLargeCluster(ctx context.Context, watched []Peer, isChurning bool) (pollResult[brief], time.Duration) {
-	if !e.overview.Load().Differs {
-		briefs := e.pollWatched(ctx, watched)
-		var minDelay time.Duration
+	var found overview
+	if isLarge {
 		if isChurning {
 			ignoreViews(briefs.responses)
-			minDelay = churnCheckInterval
 		}
-		if !needsAllBriefs(briefs, e.cfg.View.Load(), e.cfg.Now(), isChurning) {
-			return briefs, minDelay
-		}
+		found.Differs = hasDifference(briefs.responses, e.cfg.View.Load(), e.cfg.Now())
+		found.Peaks = mergePeaks(briefs.responses)
 	}
 
-	briefs := pollAll(ctx, e.poller, request{Want: wantBrief}, e.buildBrief)
-	if isChurning {
-		ignoreViews(briefs.responses)
+	e.publishOverview(briefs.responses[0].value, found)
+	e.peersAreUp.Store(rulesOutOutages(briefs.responses[1:]))
+	if s == largeCluster && found.Differs && !isSurveyDue { // the survey is due now
+		return e.collectBriefs(ctx, isChurning)
 	}
-	return briefs, 0
+	return briefs, s
+}
+
+// isSurveyor reports whether this node is the first serving one by name, as the adviser is, or stands in
+// for it.
+func (e *briefExchange) isSurveyor() bool {
+	now := e.cfg.Now()
+	members := e.cfg.View.Load().Members()
+	first := slices.IndexFunc(members, func(m owner.Member) bool { return !m.Foreign && m.Serves(now) })
+
+	isFirst := first >= 0 && members[first].Name == e.cfg.Self
+	return isFirst || now.Before(e.standInUntil.Load())
+}
+
+// findCheck returns the latest check of the whole cluster. If the surveyor is silent or runs an older
+// build, this node stands in.
+func (r *Reporter) findCheck(polled pollResult[Node]) checkResult {
+	own := r.lastCheck.Load()
+	if own.scope == smallCluster {
+		return own
+	}
+
+	i := slices.IndexFunc(polled.responses[1:], func(s nodeResponse[Node]) bool { return s.value.Coverage != nil })
+	if i < 0 {
+		r.briefs.standInUntil.Store(r.cfg.Now().Add(standInPeriod))
+		return own
+	}
+
+	surveyor := &polled.responses[1+i].value
+	return checkResult{coverage: surveyor.Coverage, drift: surveyor.Drift}
 }
 
 // ignoreViews gives all briefs the View of the first, so that no comparison finds a difference in it.
@@ -90,39 +129,10 @@ func ignoreViews(briefs []nodeResponse[brief]) {
 	}
 }
 
-// needsAllBriefs reports whether the briefs of the watched peers fail to show that all nodes agree.
-func needsAllBriefs(briefs pollResult[brief], view owner.View, now time.Time, isChurning bool) bool {
-	if mayHideDifference(briefs.responses[1:]) || hasDifference(briefs.responses, view, now) {
-		return true
-	}
-	return !isChurning && !mostServe(briefs, view, now)
-}
-
 // hasChangeNearby reports whether a planned change takes effect within settleTime of now. Briefs from
 // before and after it have different Views.
 func hasChangeNearby(view owner.View, now time.Time) bool {
 	return len(view.Dates(now.Add(-settleTime), now.Add(settleTime))) > 0
-}
-
-// mayHideDifference reports whether a peer has found a difference, or runs a build that would not
-// report one.
-func mayHideDifference(peers []nodeResponse[brief]) bool {
-	return slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool {
-		return s.value.Overview == nil || s.value.Overview.Differs
-	})
-}
-
-// mostServe reports whether most of the polled peers have responded and serve. Otherwise their
-// briefs do not stand for all nodes.
-func mostServe(briefs pollResult[brief], view owner.View, now time.Time) bool {
-	peers := briefs.responses[1:]
-	serving := 0
-	for _, s := range peers {
-		if slices.ContainsFunc(view.Members(), func(m owner.Member) bool { return m.Name == s.node && m.Serves(now) }) {
-			serving++
-		}
-	}
-	return 2*serving > len(peers)+len(briefs.silent)
 }
 
 // hasDifference reports whether nodes differ in their configuration, shared targets or View.

@@ -71,7 +71,7 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 	f := func(size int, change func(*testCluster)) (requests, peers int) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWatchingCluster(t, size)
-			counter := countRequests(w.nodes["n000"])
+			counter := countRequests(w.nodes["n002"])
 			change(w)
 			defer w.run()()
 			time.Sleep(6100 * time.Millisecond)
@@ -84,12 +84,12 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 	if peers != 15 {
 		t.Errorf("a node of 16 polls %d peers", peers)
 	}
-	if _, peers := f(pickLargeSize(t), func(w *testCluster) { w.nodes["n000"].cfg.Watched = nil }); peers != pickLargeSize(t)-1 {
+	if _, peers := f(pickLargeSize(t), func(w *testCluster) { w.nodes["n002"].cfg.Watched = nil }); peers != pickLargeSize(t)-1 {
 		t.Errorf("a node without Config.Watched polls %d peers", peers)
 	}
 	for name, change := range map[string]func(*testCluster){
 		"all respond":   func(*testCluster) {},
-		"one is silent": func(w *testCluster) { w.nodes["n001"].stopped.Store(true) },
+		"one is silent": func(w *testCluster) { w.nodes["n003"].stopped.Store(true) },
 	} {
 		if requests, peers := f(pickLargeSize(t), change); requests > limit || peers > 13 {
 			t.Errorf("%s: a node of a large cluster sends %d requests to %d peers, and one of 16 sends %d", name, requests, peers, limit)
@@ -109,13 +109,22 @@ func (tc *testCluster) waitForAll(limit time.Duration, what string, cond func(no
 func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, pickLargeSize(t))
-		counter, outlier := countRequests(w.nodes["n000"]), w.nodes["n030"]
+		counter, outlier := countRequests(w.nodes["n002"]), w.nodes["n030"]
 		defer w.run()()
 		time.Sleep(3 * time.Second)
 		outlier.setTargets(newAddresses(10)...)
-		w.waitForAll(3*interval, "different targets", func(node string) bool {
+		w.waitForAll(w.findDetectionLimit(), "different targets", func(node string) bool {
 			return slices.Equal(w.coverage(node).Disagree, []string{"n030"})
 		})
+		if _, peers := counter.measure(); peers > 13 {
+			t.Errorf("a difference makes a node poll %d peers", peers)
+		}
+		for _, node := range []string{"n000", "n002", "n030"} {
+			if got := w.nodes[node].Fleet(t.Context()).Coverage[0].Disagree; !slices.Equal(got, []string{"n030"}) {
+				t.Errorf("the first status of %s names %v", node, got)
+			}
+		}
+
 		outlier.setTargets(newAddresses(30)...)
 		w.waitForAll(maxCheckInterval, "equal targets", func(node string) bool { return len(w.coverage(node).Disagree) == 0 })
 		time.Sleep(maxCheckInterval)
@@ -125,10 +134,13 @@ func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 		outlier.mu.Lock()
 		outlier.config = "other"
 		outlier.mu.Unlock()
-		w.waitForAll(driftGracePeriod+3*interval, "different configuration", func(node string) bool {
-			drift := w.nodes[node].lastCheck.Load().drift
+		w.waitForAll(driftGracePeriod+w.findDetectionLimit(), "different configuration", func(node string) bool {
+			drift := w.findCheck(node).drift
 			return len(drift) == 1 && slices.Equal(drift[0].Nodes, []string{"n030"})
 		})
+		if drift := w.nodes["n002"].Fleet(t.Context()).Drift; len(drift) != 1 {
+			t.Errorf("the status has the drift %v", drift)
+		}
 	})
 }
 
@@ -136,7 +148,7 @@ func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 40)
-		counter, behind := countRequests(w.nodes["n000"]), w.nodes["n001"].cfg.View
+		counter, behind := countRequests(w.nodes["n002"]), w.nodes["n001"].cfg.View
 		old := behind.Load()
 		defer w.run()()
 		var changes sync.WaitGroup
@@ -154,26 +166,38 @@ func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 			t.Errorf("a node polls %d peers", peers)
 		}
 		w.nodes["n030"].setTargets(newAddresses(10)...)
-		w.waitForAll(3*interval, "different targets", func(node string) bool {
+		w.waitForAll(w.findDetectionLimit(), "different targets", func(node string) bool {
 			return slices.Equal(w.coverage(node).Disagree, []string{"n030"})
 		})
 	})
 }
 
-// An older build forwards no differences.
-func TestWatcherOfAnOlderBuildPollsAllPeers(t *testing.T) {
+// findDetectionLimit returns the time in which a difference is reported.
+func (tc *testCluster) findDetectionLimit() time.Duration {
+	if len(tc.names) > maxSmallPeers+1 {
+		return surveyInterval + 3*interval
+	}
+	return 3 * interval
+}
+
+// An older build does not report the result of its comparison.
+func TestANodeThatIsAskedStandsInForAnOlderSurveyor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 20)
-		h := w.nodes["n000"]
+		h := w.nodes["n002"]
 		h.cfg.Ask = func(ctx context.Context, node string, body []byte) ([]byte, error) {
 			response, err := h.send(ctx, node, body)
-			if node == "n001" {
-				response = bytes.ReplaceAll(response, []byte(`"overview"`), []byte(`"unknown"`))
-			}
-			return response, err
+			return bytes.ReplaceAll(response, []byte(`"coverage"`), []byte(`"unknown"`)), err
 		}
-		if briefs, _ := h.briefs.collectBriefs(t.Context(), false); len(briefs.responses) != 20 {
-			t.Errorf("%d briefs were collected", len(briefs.responses))
+
+		w.nodes["n010"].setTargets(newAddresses(10)...)
+		defer w.run()()
+		time.Sleep(time.Second)
+
+		h.Fleet(t.Context())
+		time.Sleep(3 * interval)
+		if got := h.Fleet(t.Context()).Coverage[0].Disagree; !slices.Equal(got, []string{"n010"}) {
+			t.Errorf("the status names %v", got)
 		}
 	})
 }
@@ -185,11 +209,14 @@ func TestLocalTargetsAreCountedWithoutPollingAllPeers(t *testing.T) {
 			h.clustered = false
 			h.setTargets()
 		}
-		counter := countRequests(w.nodes["n000"])
+		counter := countRequests(w.nodes["n002"])
 		defer w.run()()
 		for _, count := range []int{9, 2} {
 			w.nodes["n030"].setTargets(newAddresses(count)...)
-			w.waitForAll((maxHops+2)*maxCheckInterval, "count", func(node string) bool { return w.coverage(node).Targets == count })
+			w.waitForAll((maxHops+2)*maxCheckInterval, "count", func(node string) bool {
+				coverage := w.nodes[node].lastCheck.Load().coverage
+				return len(coverage) == 1 && coverage[0].Targets == count
+			})
 		}
 		if _, peers := counter.measure(); peers > 13 {
 			t.Errorf("a node polls %d peers", peers)

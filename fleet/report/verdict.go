@@ -103,8 +103,11 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 // listAbsenceProblems returns a problem for each node that has just died or does not respond.
 func listAbsenceProblems(f *Fleet) (list []Problem) {
 	died := f.listRecentDeaths()
+	isStarved := f.isShortOfCPU()
 	for _, e := range died {
-		list = append(list, newDeathProblem(e))
+		if !isStarved || f.At.Sub(e.At) > starvedAbsence {
+			list = append(list, newDeathProblem(e))
+		}
 	}
 
 	for _, s := range f.Silent {
@@ -118,12 +121,28 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 			p = newAbsenceProblem(condition.NodeFault, s.Name, time.Time{})
 			p.Text = fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside)
 			p.Cause = "the node does not answer, and stands aside"
-		} else if s.IsForeign || isDead || isStarting {
+		} else if s.IsForeign || isDead || isStarting || isStarved {
 			continue
 		}
 		list = append(list, p)
 	}
 	return list
+}
+
+// starvedAbsence is how long a node may seem dead in a cluster that is short of CPU time, and still return.
+const starvedAbsence = 30 * time.Second
+
+// isShortOfCPU reports whether most of the nodes that respond are. That explains the silence of the others.
+func (f *Fleet) isShortOfCPU() bool {
+	isShortage := func(c condition.Condition) bool { return c.Code == condition.CPUShortage }
+
+	starved := 0
+	for i := range f.Nodes {
+		if slices.ContainsFunc(f.Nodes[i].Conditions, isShortage) {
+			starved++
+		}
+	}
+	return 2*starved > len(f.Nodes)
 }
 
 // listDriftProblems returns a problem for each difference between configurations.

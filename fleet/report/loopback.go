@@ -1,0 +1,50 @@
+package report
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// listLoopbackNotes returns a note for each component that shares a loopback target among several hosts. Only
+// one of them is then monitored, and which one changes with the cluster.
+func listLoopbackNotes(inv inventory, peers []Peer) (notes []condition.Condition) {
+	peers = slices.DeleteFunc(peers, func(p Peer) bool { return p.Gone })
+	if !slices.ContainsFunc(peers, func(p Peer) bool { return findHost(p.Addr) != findHost(peers[0].Addr) }) {
+		return nil
+	}
+
+	for i := range inv.sets {
+		targets := inv.sets[i].targets
+		first := slices.IndexFunc(targets, isSharedLoopback)
+		if first < 0 {
+			continue
+		}
+
+		detail := fmt.Sprintf("%s is a loopback address, but only one host scrapes it: "+
+			"to monitor each host, scrape it in a component without clustering", targets[first].URL)
+		notes = append(notes, condition.Condition{Code: condition.Remark, Component: targets[first].Component, Detail: detail})
+	}
+	return notes
+}
+
+func isSharedLoopback(t status.Target) bool {
+	isShared := t.Clustered && !t.Own
+	isProbe := strings.Contains(t.URL, "target=") // the exporter of any host can make it
+	return isShared && !isProbe && strings.HasPrefix(t.URL, "http") && fingerprint.IsLoopback(t.URL)
+}
+
+// findHost returns a name that is equal for the nodes at addresses of one host.
+func findHost(addr string) string {
+	if fingerprint.IsLoopback("//" + addr) {
+		return "localhost"
+	}
+
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
