@@ -42,17 +42,22 @@ func NewCluster(env component.Env) *writer.Cluster {
 		return nil
 	}
 
-	return &writer.Cluster{
+	cluster := &writer.Cluster{
 		Self:            env.Self,
 		View:            env.View,
 		MinInterval:     env.MinInterval,
 		Peers:           func() []string { return listPeers(env) },
 		Send:            env.SendMessage,
+		IsOverloaded:    env.IsOverloaded,
 		Call:            env.HandOver,
 		HandoverTimeout: env.HandOverTimeout,
 		Leaving:         env.Leaving,
 		OrderTimeout:    env.OrderTimeout,
 	}
+	if env.SendUpdate != nil {
+		cluster.SendUpdate = func(node, queue string, message []byte) { env.SendUpdate(node, env.ID, queue, message) }
+	}
+	return cluster
 }
 
 // listPeers returns the other divvy nodes that take part in the cluster, or are about to.

@@ -135,6 +135,14 @@ type Env struct {
 	// no-op.
 	SendMessage func(node string, message []byte)
 
+	// SendUpdate is like SendMessage for the instance with the given ID, but replaces an unsent message with
+	// the same subject. It may be nil.
+	SendUpdate func(node, id, subject string, message []byte)
+
+	// IsOverloaded reports whether the cluster is too large and too slow for avoidable messages to all
+	// nodes. It may be nil.
+	IsOverloaded func() bool
+
 	// HandOver passes a request to the instance of the same ID on another node, and returns its
 	// error: see BacklogReceiver. It is nil if backlogs stay on their nodes. HandOverTimeout
 	// bounds all such calls at shutdown together.

@@ -19,6 +19,10 @@ const (
 	// finalCopies is how often the last message of a queue is sent. No reply can replace it, and a
 	// peer that misses it waits for a backlog that is gone.
 	finalCopies = 3
+
+	// maxObservers is the number of peers that learn of a backlog which needs no order. They relay it, or report
+	// it after a crash, and a few suffice for that.
+	maxObservers = 15
 )
 
 // An announcer tracks the messages that were sent to peers.
@@ -26,6 +30,7 @@ type announcer struct {
 	last      Message         // the latest broadcast
 	wasBehind bool            // some message was notable
 	notified  []string        // the audience of the last Update, sorted
+	informed  map[string]bool // the peers whose last message from here was notable
 	replies   map[string]bool // peers that wait for a reply; true after a query
 	reminded  time.Time       // the latest message to the awaited peer
 	failed    time.Time       // the latest failure that was announced
@@ -66,7 +71,7 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 	}
 
 	// A healthy queue has a young head most of the time. Announcing it would cost messages without an outage.
-	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
+	if !l.Head.IsZero() && now.Sub(l.Head) >= l.allowForOverload(behindAfter) {
 		m.setBacklog(l)
 	}
 
@@ -156,6 +161,37 @@ func (m Message) isStartupQuery() bool {
 // isNotable reports whether m announces a backlog, a stall or a handover.
 func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Successor != "" }
 
+// IsReplaceable reports whether the next message of the queue makes m obsolete.
+func (m Message) IsReplaceable() bool { return !m.Query && !m.Stopped && m.Successor == "" }
+
+// selectObservers returns the part of the audience that needs the messages of an unordered queue: the next
+// nodes by name, and those that know of its backlog and would take silence for a crash.
+func (t *Tracker) selectObservers(audience []string) (observers []string) {
+	first, _ := slices.BinarySearch(audience, t.self)
+	for i, name := range audience {
+		distance := (i - first + len(audience)) % len(audience)
+		if distance < maxObservers || t.informed[name] {
+			observers = append(observers, name)
+		}
+	}
+	return observers
+}
+
+// recordRecipients updates informed.
+func (t *Tracker) recordRecipients(m Message, recipients []string) {
+	if !m.isNotable() { // the end of a backlog goes to all of them
+		t.informed = nil
+		return
+	}
+
+	if t.informed == nil {
+		t.informed = map[string]bool{}
+	}
+	for _, name := range recipients {
+		t.informed[name] = true
+	}
+}
+
 // listAudience returns the peers, and the nodes that have sent messages without being members yet.
 func (t *Tracker) listAudience(l Local, now time.Time) []string {
 	all := slices.Clone(l.Peers)
@@ -172,6 +208,10 @@ func (t *Tracker) listAudience(l Local, now time.Time) []string {
 // listRecipients returns the nodes that need m.
 func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 	audience := t.listAudience(l, now)
+	if l.Window == 0 && !m.Query {
+		audience = t.selectObservers(audience)
+	}
+
 	broadcast := t.isBroadcastDue(m, l.Policy)
 	if broadcast {
 		t.last = m

@@ -12,6 +12,11 @@ const (
 	// updates it must stay below the 5 s for which a new owner holds its first samples.
 	behindAfter = 2 * time.Second
 
+	// overloadedDelay is the age up to which a head is not announced in an overloaded cluster, unless the
+	// receiver fails. Each announcement would make further queues late. The price is that the receiver may
+	// reject the last samples of a target that moves.
+	overloadedDelay = 30 * time.Second
+
 	// stalledAfter is the time without progress from which a queue looks for another route. With a much
 	// shorter time, one slow or retried request would make the peers probe the receiver.
 	stalledAfter = 5 * time.Second
@@ -60,11 +65,20 @@ type Local struct {
 	MayRelay     bool
 	Relaying     bool
 	IsCutOff     bool // the records wait in other queues, none of which gets a response
+	IsOverloaded bool // the cluster is large and short of CPU time
 	Contact
 
 	// Active is when the receiver last accepted a request of the queue that has the head. While
 	// the receiver tells that queue to wait, it is the end of the wait.
 	Active time.Time
+}
+
+// allowForOverload returns the delay that is worth a message to the peers, given the usual one.
+func (l *Local) allowForOverload(usual time.Duration) time.Duration {
+	if l.IsOverloaded && !l.Failed.After(l.Accepted) {
+		return overloadedDelay
+	}
+	return usual
 }
 
 // A Plan holds the caller's actions and limits until the next Update.
@@ -188,7 +202,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 		t.advanced = now
 	}
 	t.head = l.Head
-	stalled := l.MayRelay && (l.Relaying || now.Sub(t.advanced) >= stalledAfter)
+	stalled := l.MayRelay && (l.Relaying || now.Sub(t.advanced) >= l.allowForOverload(stalledAfter))
 
 	maps.DeleteFunc(t.successors, func(_ string, h successorHead) bool { return now.After(h.expires) })
 	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.isObsolete(now) })
@@ -206,6 +220,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	plan.Message = t.composeMessage(l, plan.WaitsFor, stalled, now)
 	plan.SendTo = t.listRecipients(plan.Message, l, now)
 	t.askSilentMembers(&plan, l, now)
+	t.recordRecipients(plan.Message, plan.SendTo)
 
 	isOrdered := l.Strict && l.Window > 0
 	isCatchingUp := !plan.Message.Head.IsZero() && !stalled

@@ -60,6 +60,12 @@ type Cluster struct {
 	// may be lost.
 	Send func(node string, message []byte)
 
+	// SendUpdate is like Send, but replaces an unsent update about the same queue. It may be nil.
+	SendUpdate func(node, queue string, message []byte)
+
+	// IsOverloaded returns order.Local.IsOverloaded. It may be nil.
+	IsOverloaded func() bool
+
 	// Call passes a request of at most 1 MiB to ReceiveBacklog on another node, and returns the
 	// error of that call. If it is nil, backlogs stay on their nodes.
 	Call func(ctx context.Context, node string, request []byte) error

@@ -206,6 +206,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		Peers:    qs.cfg.Cluster.Peers(),
 		MayRelay: c.queue.role == mainRole,
 	}
+	l.IsOverloaded = qs.cfg.Cluster.IsOverloaded != nil && qs.cfg.Cluster.IsOverloaded()
 	if l.PeerTimeout > 0 {
 		l.PeerTimeout = cmp.Or(qs.cfg.Cluster.OrderTimeout, l.PeerTimeout)
 	}
@@ -363,9 +364,13 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 	m.Queue = c.set.qualify(c.queue.name)
 	data := m.Encode()
 
-	send := c.set.cfg.Cluster.Send
-	if c.queue.role == tenantRole {
+	cluster := c.set.cfg.Cluster
+	send := cluster.Send
+	switch {
+	case c.queue.role == tenantRole:
 		send = c.set.bundler.send
+	case m.IsReplaceable() && cluster.SendUpdate != nil:
+		send = func(node string, data []byte) { cluster.SendUpdate(node, m.Queue, data) }
 	}
 
 	for i, node := range nodes {
