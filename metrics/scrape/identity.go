@@ -16,6 +16,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
+	"github.com/divvy-collector/divvy/internal/telemetry/scrapeurl"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
@@ -199,31 +200,9 @@ func setDefault(lb *labels.Builder, name, val string) {
 	}
 }
 
-// targetURL builds the URL to scrape. A parameter label replaces the first value of its parameter.
-// A query in the path is parsed as parameters, because users write it there and real paths have no
-// question mark.
+// targetURL builds the URL to scrape.
 func targetURL(lb *labels.Builder, configured url.Values) string {
-	path, query, _ := strings.Cut(lb.Get(model.MetricsPathLabel), "?")
-	params, err := url.ParseQuery(query)
-	if err != nil {
-		path = lb.Get(model.MetricsPathLabel)
-		params = url.Values{}
-	}
-
-	for name, vals := range configured {
-		params[name] = append([]string(nil), vals...)
-	}
-	lb.Range(func(l labels.Label) {
-		name, ok := strings.CutPrefix(l.Name, model.ParamLabelPrefix)
-		switch {
-		case !ok:
-		case len(params[name]) > 0:
-			params[name][0] = l.Value
-		default:
-			params[name] = []string{l.Value}
-		}
-	})
-
+	path, params := scrapeurl.Split(lb.Get(model.MetricsPathLabel), configured, lb.Range)
 	u := url.URL{
 		Scheme:   lb.Get(model.SchemeLabel),
 		Host:     lb.Get(model.AddressLabel),

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/telemetry/scrapeurl"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -226,23 +227,9 @@ func newRequest(cfg *Config, all telemetry.Labels, t Type) *profileRequest {
 	return r
 }
 
-// targetURL builds the URL of a path. A parameter label replaces the first value of its parameter.
-// The seconds parameter is added unless it is already set.
+// targetURL builds the URL of a path. The seconds parameter is added unless it is already set.
 func targetURL(cfg *Config, all telemetry.Labels, path string, seconds int) string {
-	params := url.Values{}
-	for name, vals := range cfg.Params {
-		params[name] = append([]string(nil), vals...)
-	}
-	all.Range(func(l labels.Label) {
-		name, ok := strings.CutPrefix(l.Name, model.ParamLabelPrefix)
-		switch {
-		case !ok:
-		case len(params[name]) > 0:
-			params[name][0] = l.Value
-		default:
-			params[name] = []string{l.Value}
-		}
-	})
+	path, params := scrapeurl.Split(path, cfg.Params, all.Range)
 	if seconds > 0 && !params.Has(secondsParam) {
 		params.Set(secondsParam, strconv.Itoa(seconds))
 	}
