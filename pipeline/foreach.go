@@ -45,7 +45,7 @@ func (s *stage) stageForeach(n *node) {
 		IsSecret:    s.evaluator.secrets.IsDerived,
 		NameHandle:  s.findExporter,
 	}
-	l.items = items.Identify(naming, v.Collection, l.owners)
+	l.items = items.Identify(naming, v.Collection, l.dir.ListHolders(l.owners))
 	n.value = v
 	n.loop = l
 

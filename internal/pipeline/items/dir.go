@@ -129,8 +129,20 @@ func (d Dir) Save(list []Item, previous []Owner) (owners []Owner, err error) {
 	return owners, errors.Join(append(errs, d.retireUnassigned(owners), d.updateLinks(list, owners))...)
 }
 
-// tryRemoveUnused removes the directory of an item unless a component has a file in it.
+// ListHolders returns the owners that have data. Only they need to keep their names. The other names depend on
+// the collection alone, so that nodes with different histories agree on them.
+func (d Dir) ListHolders(owners []Owner) []Owner {
+	isInMemory := d == ""
+	return slices.DeleteFunc(slices.Clone(owners), func(o Owner) bool { return !isInMemory && !d.hasData(o.Name) })
+}
+
+// tryRemoveUnused removes the directory of an item unless it has data.
 func (d Dir) tryRemoveUnused(name string) bool {
+	return !d.hasData(name) && os.RemoveAll(d.path(name)) == nil
+}
+
+// hasData reports whether a component has a file in the directory of an item.
+func (d Dir) hasData(name string) bool {
 	hasData := false
 	_ = filepath.WalkDir(d.path(name), func(_ string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -144,7 +156,7 @@ func (d Dir) tryRemoveUnused(name string) bool {
 		}
 		return nil
 	})
-	return !hasData && os.RemoveAll(d.path(name)) == nil
+	return hasData
 }
 
 // retireUnassigned renames the old directories that no item has received, so that an item that is

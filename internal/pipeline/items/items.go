@@ -5,9 +5,9 @@
 // argument id names, or else the item. An object is represented by a hash, which omits secrets so
 // that they can be rotated.
 //
-// Different items can have the same name: "a-b" and "a.b", or two objects with one id. The item that
-// had the name first keeps it, and the others get a hash of their value in addition. The Owners of
-// the names are stored for this reason.
+// Different items can have the same name: "a-b" and "a.b", or two objects with one id. An item that
+// has data under the name keeps it, and the others get a hash of their value in addition. The Owners
+// of the names are stored for this reason.
 //
 // Invariant: a directory never passes from one item to an item with another key.
 package items

@@ -21,7 +21,7 @@ func start(t *testing.T, dir Dir, cfg Config, collection ...any) []Item {
 		t.Fatal(err)
 	}
 
-	list := Identify(cfg, collection, owners)
+	list := Identify(cfg, collection, dir.ListHolders(owners))
 	for _, item := range list {
 		if err := dir.Prepare(item, owners); err != nil {
 			t.Fatal(err)
@@ -92,6 +92,20 @@ func TestChangedItemKeepsItsName(t *testing.T) {
 	}
 	f(Config{Field: "name"}, object{"name": "a", "port": 1}, object{"name": "a", "port": 2})
 	f(Config{}, object{"name": "a", "key": alloytypes.Secret("old")}, object{"name": "a", "key": alloytypes.Secret("new")})
+}
+
+func TestNamesOfItemsWithoutDataDoNotDependOnHistory(t *testing.T) {
+	cfg := Config{Field: "app"}
+	before := object{"app": "shop", "pod": "old"}
+	after := object{"app": "shop", "pod": "new"}
+
+	dir := Dir(t.TempDir())
+	for _, collection := range [][]any{{before}, {before, after}, {after}} {
+		got := start(t, dir, cfg, collection...)
+		if want := Identify(cfg, collection, nil); !slices.Equal(got, want) {
+			t.Errorf("a running node has %v, and a new one %v", got, want)
+		}
+	}
 }
 
 func TestDataStaysWithItsItem(t *testing.T) {
