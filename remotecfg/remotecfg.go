@@ -11,8 +11,8 @@
 // The collector reports the running remote configuration as its effective configuration, and
 // unregisters when it stops. The local configuration and the values of expressions are never sent.
 //
-// Invariant: a configuration that failed to load is not retried until it changes, and is never
-// stored.
+// Invariant: a configuration that failed to load is never stored. It is loaded again at each poll,
+// because the cause may be on this machine.
 package remotecfg
 
 import (
@@ -23,6 +23,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -60,6 +61,9 @@ type Follower struct {
 	metrics *metrics
 	server  *cell.Cell[*Server]
 	faults  condition.Set
+
+	isRunning atomic.Bool
+	hasPolled atomic.Bool // with any result
 }
 
 // New returns a Follower that has no server yet.
@@ -69,6 +73,16 @@ func New(store Store, load func(text string) error, log *slog.Logger) *Follower 
 
 // Set replaces the server to poll. Nil disables remote configuration.
 func (f *Follower) Set(s *Server) { f.server.Set(s) }
+
+// IsRunning reports whether a configuration from the server runs, even an empty or a stored one.
+func (f *Follower) IsRunning() bool { return f.isRunning.Load() }
+
+// IsPending reports whether there is a server whose configuration does not run yet. A stored one may be out of
+// date, so it counts only after the first poll.
+func (f *Follower) IsPending() bool {
+	isSettled := f.IsRunning() && f.hasPolled.Load()
+	return f.server.Load() != nil && !isSettled
+}
 
 // Conditions returns the reasons why the server's configuration may not be the one that runs.
 func (f *Follower) Conditions() []condition.Condition { return f.faults.List() }
@@ -135,6 +149,7 @@ func (f *Follower) unregister(ctx context.Context) {
 
 // pollLoop loads the configuration stored for s, and then polls s until ctx is done.
 func (f *Follower) pollLoop(ctx context.Context, s *Server) {
+	f.isRunning.Store(false)
 	if s == nil {
 		if err := f.load(""); err != nil && ctx.Err() == nil {
 			f.log.Error("cannot unload the configuration from the remotecfg server", "err", err)
@@ -159,6 +174,11 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 	lastErr := ""
 	for ctx.Err() == nil {
 		err := c.pollOnce(ctx)
+		if err != nil && ctx.Err() == nil {
+			c.retryFailed()
+		}
+		f.hasPolled.Store(true)
+
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -203,11 +223,16 @@ type pollSession struct {
 // loadStored loads the text that is stored for the server. Without one it loads an empty text.
 func (p *pollSession) loadStored() error {
 	stored := p.store.readConfig(p.server)
-	if err := p.load(stored.Content); err != nil || stored == (storedConfig{}) {
+	err := p.load(stored.Content)
+	if stored == (storedConfig{}) {
 		return err
 	}
 
 	p.received = &stored
+	if err != nil {
+		return err
+	}
+
 	p.metrics.lastSuccessful.Set(1)
 	p.markApplied(stored.Content)
 	return nil
@@ -221,6 +246,7 @@ func (p *pollSession) markApplied(text string) {
 		ConfigMap: map[string]*collectorv1.AgentConfigFile{"": {Body: []byte(text), ContentType: "text/plain"}},
 	}}
 	p.effectiveSent = false
+	p.isRunning.Store(true)
 }
 
 // buildRequest returns a request for the configuration, with the reports that are pending.
@@ -274,6 +300,7 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 	hasSameContent := p.received != nil && next == *p.received
 	if response.Msg.NotModified || hasSameHash || hasSameContent {
 		p.metrics.notModified.Set(1)
+		p.retryFailed()
 		return nil
 	}
 
@@ -282,15 +309,34 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 	return nil
 }
 
-// applyConfig loads a text unless only its hash is new, and stores it if it runs.
+// isApplied reports whether the text that was received last runs.
+func (p *pollSession) isApplied() bool {
+	return p.status.GetStatus() == collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED
+}
+
+// retryFailed loads the last text again if it has failed.
+func (p *pollSession) retryFailed() {
+	if p.received == nil || p.isApplied() {
+		return
+	}
+
+	wasSent := p.statusSent
+	failure := p.status.GetErrorMessage()
+	p.applyConfig(*p.received)
+
+	isUnchanged := !p.isApplied() && p.status.ErrorMessage == failure
+	p.statusSent = wasSent && isUnchanged
+}
+
+// applyConfig loads a text unless it runs already, and stores it if it runs.
 func (p *pollSession) applyConfig(next storedConfig) {
-	if p.received == nil || p.received.Content != next.Content {
+	if !p.isApplied() || p.received.Content != next.Content {
 		p.loadConfig(next)
 	}
 	p.received = &next
 	p.statusSent = false
 
-	if p.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
+	if !p.isApplied() {
 		return
 	}
 
@@ -308,8 +354,11 @@ func (p *pollSession) loadConfig(next storedConfig) {
 	p.metrics.recordLoad(err)
 	p.setFault(condition.InputUnreadable, err)
 	if err != nil {
-		p.log.Error("the configuration from the remotecfg server is invalid; the running components stay as they are",
-			"err", err)
+		if err.Error() != p.status.GetErrorMessage() {
+			p.log.Error("the configuration from the remotecfg server is invalid; the running components stay as they are",
+				"err", err)
+		}
+
 		p.status = &collectorv1.RemoteConfigStatus{
 			Status:       collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_FAILED,
 			ErrorMessage: err.Error(),

@@ -114,7 +114,7 @@ func (s *recordingServer) expectEvents(want ...string) {
 	s.events = nil
 }
 
-func TestSameTextIsLoadedAndReportedOnce(t *testing.T) {
+func TestSameTextIsReportedOnceAndLoadedUntilItRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, dir := &recordingServer{t: t, text: "one"}, t.TempDir()
 		_, stop := s.startFollower(dir)
@@ -131,11 +131,12 @@ func TestSameTextIsLoadedAndReportedOnce(t *testing.T) {
 		s.respondWith("one", "new hash", nil)
 		s.expectEvents("APPLIED")
 		s.respondWith("wrong", "", nil)
-		s.expectEvents("load wrong", "FAILED")
+		const retry = "load wrong"
+		s.expectEvents("load wrong", "FAILED", retry, retry, retry, retry)
 		s.respondWith("", "", connect.NewError(connect.CodeNotFound, errors.New("unknown collector")))
-		s.expectEvents()
+		s.expectEvents(retry, retry, retry, retry, retry)
 		s.respondWith("wrong", "", nil)
-		s.expectEvents("FAILED", "effective one (text/plain)")
+		s.expectEvents("FAILED", "effective one (text/plain)", retry, retry, retry, retry, retry)
 		s.respondWith("two", "", nil)
 		s.expectEvents("load two", "APPLIED", "effective two (text/plain)")
 	})

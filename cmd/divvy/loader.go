@@ -36,7 +36,7 @@ type configLoader struct {
 	mu         sync.Mutex        // guards the fields below and serialises loads
 	sources    map[string][]byte // files of the running configuration
 	attempted  snapshot          // files of the latest load
-	remoteText string            // running configuration from the remotecfg server
+	remoteText string            // from the remotecfg server; it runs unless conflicts has a condition
 }
 
 // readSnapshot reads the files of the local configuration.

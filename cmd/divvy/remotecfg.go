@@ -122,8 +122,7 @@ func (l *configLoader) loadRemote(text string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.conflicts.Replace(condition.InputUnreadable, nil) // the Follower reports the result of this load
-	if text == l.remoteText {
+	if text == l.remoteText && len(l.conflicts.List()) == 0 {
 		return nil
 	}
 
@@ -136,15 +135,18 @@ func (l *configLoader) loadRemote(text string) error {
 	if err := l.pipeline.Load(withRemote(l.sources, text)); err != nil {
 		return redactLoadError(err)
 	}
+
 	l.remoteText = text
+	l.conflicts.Replace(condition.InputUnreadable, nil)
 	return nil
 }
 
 // loadWithRemote loads the local configuration together with the remote one. If they conflict, it
-// loads only the local one.
+// loads only the local one, until the next call.
 func (l *configLoader) loadWithRemote(sources map[string][]byte) error {
 	err := l.pipeline.Load(withRemote(sources, l.remoteText))
 	if err == nil || l.remoteText == "" {
+		l.conflicts.Replace(condition.InputUnreadable, nil)
 		return err
 	}
 
@@ -152,7 +154,6 @@ func (l *configLoader) loadWithRemote(sources map[string][]byte) error {
 		return localErr
 	}
 
-	l.remoteText = ""
 	l.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped",
 		"err", redactLoadError(err))
 	l.conflicts.Raise(condition.Condition{

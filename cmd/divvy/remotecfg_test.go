@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -108,4 +110,39 @@ func TestInvalidRemoteConfigIsRejected(t *testing.T) {
 		}, "%q is rejected", text)
 		c.awaitComponents("prometheus.exporter.self.own", "!loaded_by")
 	}
+}
+
+func TestRemoteComponentsHaveTheJobAndThePositionsOfAlloy(t *testing.T) {
+	storage := t.TempDir()
+	path := filepath.Join(storage, "app.log")
+	positions := fmt.Appendf(nil, "positions:\n  %s: \"9\"\n", path)
+	files := fstest.MapFS{
+		"app.log": {Data: []byte("old-line\nnew-line\n")},
+		"remotecfg/loki.source.file.app/positions.yml": {Data: positions},
+	}
+	if err := os.CopyFS(storage, files); err != nil {
+		t.Fatal(err)
+	}
+
+	block, _ := serveRemote(t, fmt.Sprintf(`
+loki.echo "out" { }
+loki.source.file "app" {
+	targets    = [{__path__ = %q}]
+	forward_to = [loki.echo.out.receiver]
+}
+prometheus.scrape "shop" {
+	targets    = [{__address__ = "127.0.0.1:1"}]
+	forward_to = []
+}`, path))
+	c := startCollector(t, block, func(cfg *Config) { cfg.StoragePath = storage })
+
+	c.waitUntil(func() bool { return strings.Contains(c.log.String(), "new-line") }, "the file is read")
+	if strings.Contains(c.log.String(), "old-line") {
+		t.Error("the line that Alloy has read is sent again")
+	}
+
+	c.waitUntil(func() bool {
+		_, targets := c.get("/api/v0/fleet/targets")
+		return strings.Contains(targets, `"remotecfg/prometheus.scrape.shop"`)
+	}, "the target has Alloy's job")
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -56,7 +57,7 @@ func buildCommonLabels(env component.Env, name, instance string) map[string]stri
 		"__meta_component_name": "prometheus.exporter." + name,
 		"__meta_component_id":   env.ID,
 		"job":                   "integrations/" + name,
-		"instance":              hideCredentials(cmp.Or(instance, getHostname())),
+		"instance":              hideCredentials(cmp.Or(alloyid.Translate(instance), getHostname())), // some use their ID
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -74,7 +75,7 @@ func (s *sourceGELF) Update(a gelfArguments) error {
 
 	s.listeners.Set([]*gelf.Listener{gelf.New(gelf.Config{
 		Address: a.Address,
-		Job:     s.env.ID,
+		Job:     alloyid.Translate(s.env.ID),
 		Grace:   s.env.Drain,
 		Metrics: s.metrics,
 		Sockets: &s.sockets,

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs/journal"
@@ -89,7 +90,7 @@ func (j *sourceJournal) buildConfig(a journalArguments) journal.Config {
 		Matches:  a.Matches,
 		MaxAge:   a.MaxAge,
 		JSON:     a.FormatAsJSON,
-		Labels:   a.buildLabels(j.env.ID),
+		Labels:   a.buildLabels(alloyid.Translate(j.env.ID)),
 		Rules:    rules,
 		Next:     Sinks(a.ForwardTo),
 		ID:       j.env.ID,

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -75,7 +76,7 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 
 // Update applies new arguments without interrupting containers that remain targets.
 func (k *sourceKubernetes) Update(a podsArguments) error {
-	list, ignored := k.lister.List(args.ViewTargets(a.Targets), k.env.ID, false)
+	list, ignored := k.lister.List(args.ViewTargets(a.Targets), alloyid.Translate(k.env.ID), false)
 	if ignored > 0 && k.ignored == 0 {
 		k.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"",
 			"targets", ignored)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -117,7 +118,7 @@ func (l *sourcePodLogs) Update(a podLogsArguments) error {
 // applyLocked passes the discovered targets and the arguments to the engine. The caller must hold
 // updateMu.
 func (l *sourcePodLogs) applyLocked() error {
-	list, _ := l.lister.List(l.targets, l.env.ID, l.args.KeepMeta)
+	list, _ := l.lister.List(l.targets, alloyid.Translate(l.env.ID), l.args.KeepMeta)
 	return l.applySettings(l.args.Client, l.args.Clustering.isEnabled(), kube.Settings{
 		List:    list,
 		Next:    logs.Fanout(Sinks(l.args.ForwardTo)),

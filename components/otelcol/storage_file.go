@@ -6,6 +6,8 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/storage/filestorage"
 	"go.opentelemetry.io/collector/component"
 	library "go.opentelemetry.io/collector/extension"
+
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 )
 
 // newFileStorageFactory returns the upstream factory with Alloy's defaults. The directories are
@@ -25,7 +27,7 @@ func newFileStorageFactory() library.Factory {
 // setDefaultStorageDir makes a file storage use dir, unless it has a directory already.
 func setDefaultStorageDir(cfg component.Config, dir string) {
 	if c, ok := cfg.(*filestorage.Config); ok {
-		c.Directory = cmp.Or(c.Directory, dir)
+		c.Directory = cmp.Or(c.Directory, alloyid.ChooseDir(dir))
 		c.Compaction.Directory = cmp.Or(c.Compaction.Directory, c.Directory)
 	}
 }

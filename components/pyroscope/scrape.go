@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -144,7 +145,7 @@ func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 		c.Lasting = a.DeltaDuration
 	}
 	if c.JobName == "" {
-		c.JobName = env.ID
+		c.JobName = alloyid.Translate(env.ID)
 	}
 
 	if a.isClustered() {

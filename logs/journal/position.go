@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -112,7 +113,7 @@ func (f *positionFile) close() { _ = f.log.Close() } // all writes have been che
 // importPosition returns the cursor that Alloy has saved for a component, or Promtail for a job.
 func importPosition(name, key string) (p position, err error) {
 	err = positions.Import(vfs.OS(), name, func(path, value string) error {
-		if path != "cursor-"+key || value == "" {
+		if path != "cursor-"+alloyid.Translate(key) || value == "" {
 			return nil
 		}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
@@ -248,7 +249,7 @@ func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 		IsPrivate:         env.IsMemoryAddr,
 	}
 	if c.JobName == "" {
-		c.JobName = env.ID
+		c.JobName = alloyid.Translate(env.ID)
 	}
 
 	if a.isClustered() {

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v2"
 
+	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -45,6 +46,9 @@ type alloyFile struct{ Positions map[alloyKey]string }
 // ReadAlloy returns the entries of a file, in no order. A missing file gives fs.ErrNotExist.
 func ReadAlloy(disk vfs.FS, name string) ([]AlloyEntry, error) {
 	text, err := atomicfile.Read(disk, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		text, err = atomicfile.Read(disk, alloyid.TranslatePath(name))
+	}
 	if err != nil {
 		return nil, err
 	}
