@@ -126,6 +126,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		onLoad:   c.cluster.publishConfigHash,
 	}
 	c.loader.remote = remotecfg.New(c.cfg.remoteStore(), c.loader.loadRemote, c.log)
+	c.cluster.remote = c.loader.remote
 	c.registry.MustRegister(c.loader.remote)
 
 	env := component.Env{
@@ -150,6 +151,11 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		IsReady:         func() bool { return c.server.IsReady() }, // the server is created later
 		IsPprofDisabled: !c.cfg.HTTP.Pprof,
 	}
+	if node := c.cluster.node; node != nil {
+		env.SendUpdate = node.SendUpdate
+		env.IsOverloaded = node.IsOverloaded
+	}
+
 	blocks := newConfigBlocks(
 		c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.loader.applyRemote)
 	c.cluster.budget = newMemoryBudget()
@@ -309,6 +315,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	var background, workers sync.WaitGroup
 	background.Go(func() { c.pipeline.RecordBalances(gossip) })
 	background.Go(func() { c.cluster.followCredentials(gossip) })
+	background.Go(func() { watchCPULimit(ctx, &c.cluster.cpuFaults) })
 	if m := c.cluster; m.node != nil {
 		background.Go(func() { m.node.Run(gossip) })
 		background.Go(func() { m.adviser.Run(gossip) })

@@ -58,20 +58,9 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 		}
 	}
 
-	membership, err := read("/proc/self/cgroup")
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(membership)) {
-		// hierarchy-ID:controllers:path, with no controllers in version 2.
-		part := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		switch {
-		case len(part) != 3:
-		case part[1] == "":
-			walkAncestors("/sys/fs/cgroup", part[2], func(dir string) { consider(dir + "/memory.max") })
-		case strings.Contains(","+part[1]+",", ",memory,"):
-			walkAncestors("/sys/fs/cgroup/memory", part[2], func(dir string) { consider(dir + "/memory.limit_in_bytes") })
-		}
+	for _, dir := range listCgroups(read, "memory") {
+		consider(dir + "/memory.max")
+		consider(dir + "/memory.limit_in_bytes")
 	}
 
 	// Version 1 represents "no limit" as a number close to MaxInt64.
@@ -79,12 +68,4 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 		return 0
 	}
 	return limit
-}
-
-// walkAncestors calls visit for root+path and every directory above it up to root.
-func walkAncestors(root, path string, visit func(dir string)) {
-	for path = strings.TrimSuffix(path, "/"); path != ""; path = path[:strings.LastIndex(path, "/")] {
-		visit(root + path)
-	}
-	visit(root)
 }

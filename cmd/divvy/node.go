@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,9 +21,12 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/certs"
+	"github.com/divvy-collector/divvy/internal/fleet/route"
 	"github.com/divvy-collector/divvy/internal/fleet/scale"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/remotecfg"
 	"github.com/divvy-collector/divvy/web"
 )
 
@@ -44,18 +48,21 @@ type clusterMember struct {
 	log              *slog.Logger
 	registry         prometheus.Registerer
 	inventory        *inventory
+	remote           *remotecfg.Follower
 	budget           *memory.Budget
 	shutdownDeadline time.Duration
 
 	listener         *web.Listener
 	certificates     certs.Store
 	certificateError atomic.Pointer[error] // for the status; nil if there is none
+	isUnreachable    atomic.Bool           // it advertises a loopback address to peers on other machines
 	isOpen           bool                  // the node admits peers without credentials
 
 	node      *member.Node // nil without a cluster
 	closeOnce sync.Once
 	leaving   chan struct{} // closed when the node begins to leave
 	intervals intervalCache
+	cpuFaults condition.Set // see watchCPULimit
 
 	topology *zoneWatcher    // finds zones; nil without a cluster
 	adviser  *advice.Adviser // balances the load; nil without a cluster
@@ -79,6 +86,7 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 	node := m.cfg.Node
 	self := m.cfg.Self
 	self.Listen = listen
+	self.Join = m.cfg.Peers.Join
 	node.Advertise, err = self.Find(context.Background())
 	if err != nil {
 		return err
@@ -106,11 +114,29 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 
 	m.log.Info("clustering is enabled", "node", node.Name, "cluster", node.Cluster, "advertised", node.Advertise)
 	if node.Advertise.Addr().IsLoopback() && m.cfg.Self.Address == "" {
-		m.log.Warn("only nodes on this machine can reach this one; "+
-			"listen on other addresses with --server.http.listen-addr, or name the right one with --cluster.advertise-address",
-			"listening", listen, "advertised", node.Advertise)
+		m.log.Warn(m.describeLoopback(), "listening", listen, "advertised", node.Advertise)
 	}
 	return nil
+}
+
+// describeLoopback returns the cause and the remedy for a node that advertises a loopback address.
+func (m *clusterMember) describeLoopback() string {
+	const effect = "only nodes on this machine can reach this one, because it "
+
+	listen, _ := netip.ParseAddrPort(m.listener.Addr())
+	if listen.Addr().IsLoopback() {
+		return fmt.Sprintf("%slistens on a loopback address: set --server.http.listen-addr=0.0.0.0:%d", effect, listen.Port())
+	}
+	return effect + "advertises a loopback address: set --cluster.advertise-address to an IP address that its peers reach"
+}
+
+// checkLoopback reports it if a node with a loopback address has found peers on other machines.
+func (m *clusterMember) checkLoopback(peers []string) {
+	isUnreachable := slices.ContainsFunc(peers, route.IsRemote)
+	wasUnreachable := m.isUnreachable.Swap(isUnreachable)
+	if isUnreachable && !wasUnreachable {
+		m.log.Error("peers are on other machines, but " + m.describeLoopback())
+	}
 }
 
 // configureLookup sets how node finds its peers, whose default port is port.
@@ -125,7 +151,13 @@ func (m *clusterMember) configureLookup(node *member.Config, port uint16) {
 	peers.Log = m.log
 	useEndpoints(&peers)
 
-	node.Peers = peers.Peers
+	node.Peers = func(ctx context.Context) ([]string, error) {
+		found, err := peers.Peers(ctx)
+		if err == nil && peers.Own.IsLoopback() {
+			m.checkLoopback(found)
+		}
+		return found, err
+	}
 	node.ListsSelf = peers.NamesService()
 	if len(peers.Join) > 0 {
 		node.LookupLag = dnsLag

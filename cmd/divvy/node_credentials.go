@@ -60,6 +60,11 @@ func (m *clusterMember) configureTrust(node *member.Config) error {
 		if err != nil {
 			return err
 		}
+		if slip := list.FindSlip(); slip != "" {
+			m.log.Warn("--cluster.secret-file has "+slip+", which counts as part of the secret; all nodes need the same bytes",
+				"path", m.cfg.SecretFile)
+		}
+
 		m.isOpen = m.isOpen && list.IsOpen()
 		node.ReadSecrets = m.cfg.readSecrets
 	}

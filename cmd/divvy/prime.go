@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -24,6 +25,35 @@ const (
 	propagationTime = 3 * time.Second
 )
 
+// A node waits for these too, and asks its peers about them as for the IDs of components.
+const (
+	topologyID = "the zones of the Kubernetes nodes"
+	remoteID   = "the configuration from the remotecfg server"
+)
+
+// listUnprimed returns the IDs of everything that is not ready for its share of the work.
+func (m *clusterMember) listUnprimed() (ids []string) {
+	// This comes first, so that a load in between cannot hide the remote components.
+	if m.remote.IsPending() {
+		ids = append(ids, remoteID)
+	}
+	if !m.topology.IsSettled() {
+		ids = append(ids, topologyID)
+	}
+	return append(ids, m.inventory.pipeline.Unprimed()...)
+}
+
+// isPrimed reports whether an ID from a peer's listUnprimed is primed on this node.
+func (m *clusterMember) isPrimed(id string) bool {
+	switch id {
+	case topologyID:
+		return m.cfg.Node.Locality != owner.LocalityOff && m.topology.IsSettled()
+	case remoteID:
+		return m.remote.IsRunning()
+	}
+	return m.inventory.pipeline.Primed(id)
+}
+
 // A discoverer is a component that exports the targets that it finds.
 type discoverer interface{ HasFoundAll() bool }
 
@@ -35,7 +65,7 @@ type targetReader interface{ AwaitsTargets() bool }
 // targets unscraped.
 func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 	begin := time.Now()
-	isFinal := m.lacksOnlyTargets
+	isFinal := m.mayStopWaiting
 
 	for {
 		missing := awaitPrimed(ctx, m.listUnprimed, isFinal)
@@ -46,6 +76,8 @@ func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 		log := m.log.With("waited", time.Since(begin).Round(time.Second))
 		elsewhere := m.node.AnyHas(ctx, missing)
 		switch {
+		case !slices.Equal(missing, m.listUnprimed()): // a module may have arrived meanwhile
+			continue
 		case len(elsewhere) > 0:
 			log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
 				"components", strings.Join(elsewhere, ", "))
@@ -59,9 +91,22 @@ func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 			return
 		}
 
-		// Other nodes have targets, so an empty list is not the last one.
-		isFinal = func([]string) bool { return false }
+		// Other nodes have targets, so an empty list is not the last one. If they end, this node must do
+		// what it can.
+		isFinal = func([]string) bool { return m.node.View().Load().Size(time.Now()) == 0 }
 	}
+}
+
+// mayStopWaiting reports whether the peers can be asked before primeTimeout, because only targets or
+// configuration from a server are missing. If no node has them, they must not delay the other pipelines.
+func (m *clusterMember) mayStopWaiting(ids []string) bool {
+	isConfiguration := func(id string) bool { return id == remoteID || m.inventory.pipeline.AwaitsContent(id) }
+	if !m.lacksOnlyTargets(slices.DeleteFunc(slices.Clone(ids), isConfiguration)) {
+		return false
+	}
+
+	_, hasSearched := m.node.Preview()
+	return hasSearched
 }
 
 // lacksOnlyTargets reports whether all discovery has finished, and the components with these IDs

@@ -227,12 +227,17 @@ func convertEntry(e roster.Entry) report.Peer {
 }
 
 // listConditions returns the faults and notes of this node in the cluster.
-func (m *clusterMember) listConditions() (list []condition.Condition) {
+func (m *clusterMember) listConditions() []condition.Condition {
+	list := m.cpuFaults.List()
 	if err := m.certificateError.Load(); err != nil {
 		list = append(list, condition.Condition{Code: condition.CertificateFailing, Detail: (*err).Error()})
 	}
 	if m.node == nil {
 		return list
+	}
+
+	if m.isUnreachable.Load() {
+		list = append(list, condition.Condition{Code: condition.AddressUnreachable, Detail: m.describeLoopback()})
 	}
 
 	isSearching := !m.topology.IsSettled() && m.node.Stage() == roster.Viewing

@@ -14,27 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// topologyID stands for the topology watcher among the IDs of the components that a node waits for.
-const topologyID = "the zones of the Kubernetes nodes"
-
-// listUnprimed returns the IDs of the components that are not ready for their share of the work,
-// and topologyID until the zones are known.
-func (m *clusterMember) listUnprimed() []string {
-	ids := m.inventory.pipeline.Unprimed()
-	if !m.topology.IsSettled() {
-		ids = append(ids, topologyID)
-	}
-	return ids
-}
-
-// isPrimed reports whether an ID from a peer's listUnprimed is primed on this node.
-func (m *clusterMember) isPrimed(id string) bool {
-	if id == topologyID {
-		return m.cfg.Node.Locality != owner.LocalityOff && m.topology.IsSettled()
-	}
-	return m.inventory.pipeline.Primed(id)
-}
-
 // newSharing returns the node for which shared discovery works, or nil without a cluster.
 func (m *clusterMember) newSharing() *hostshare.Node {
 	if m.node == nil {

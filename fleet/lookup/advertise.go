@@ -1,17 +1,23 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/fleet/route"
 )
 
 // Self configures how a node finds its advertise address. The zero value checks no interface.
 type Self struct {
 	Address    string   // host or host:port to advertise; empty: detect it
 	Interfaces []string // searched if Address is empty; "all" selects every interface
+	Join       []string // as in Config; the route to them selects the address if Interfaces have none
 
 	Listen   netip.AddrPort // the listen address; its port is the default for Address
 	Resolver Resolver       // of a name in Address; nil: net.DefaultResolver
@@ -22,21 +28,66 @@ type Self struct {
 }
 
 // Find returns the advertise address: Address, else the listen address if it is specific, else the
-// best address of the interfaces (global before link-local, IPv4 before IPv6). It falls back to the
-// loopback address, which only nodes on the same machine can reach. It fails only if Address is
-// unusable.
+// best address of the interfaces (global before link-local, IPv4 before IPv6). If they have no global
+// one, it prefers the address of the route to a peer, of the default route, or of any interface. It falls
+// back to the loopback address, which only nodes on the same machine can reach. It fails only if Address
+// is unusable.
 func (s *Self) Find(ctx context.Context) (netip.AddrPort, error) {
-	port := s.Listen.Port()
-	if s.Address != "" {
-		return s.resolveAddress(ctx, port)
+	if s.Address == "" {
+		return netip.AddrPortFrom(s.detectAddr(ctx), s.Listen.Port()), nil
 	}
+
+	resolved, err := s.resolveAddress(ctx, s.Listen.Port())
+	if err != nil || !resolved.Addr().IsLoopback() || !s.namesMachine() {
+		return resolved, err
+	}
+
+	// Debian maps the name of a machine to 127.0.1.1, which is not what its peers find.
+	if detected := s.detectAddr(ctx); !detected.IsLoopback() {
+		return netip.AddrPortFrom(detected, resolved.Port()), nil
+	}
+	return resolved, nil
+}
+
+// namesMachine reports whether Address is a name other than localhost.
+func (s *Self) namesMachine() bool {
+	a, _ := parseAddress(s.Address)
+	_, err := netip.ParseAddr(a.host)
+	return err != nil && !strings.EqualFold(a.host, "localhost")
+}
+
+// detectAddr implements Find without Address.
+func (s *Self) detectAddr(ctx context.Context) netip.Addr {
 	if at := s.Listen.Addr(); at.IsValid() && !at.IsUnspecified() {
-		return netip.AddrPortFrom(at.Unmap(), port), nil
+		return at.Unmap()
 	}
-	if at, ok := s.findInterfaceAddr(); ok {
-		return netip.AddrPortFrom(at, port), nil
+
+	named := s.findInterfaceAddr(s.Interfaces)
+	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	searchesMachine := len(s.Interfaces) > 0 && s.Addrs == nil
+	if named.IsGlobalUnicast() || !searchesMachine {
+		return cmp.Or(named, loopback)
 	}
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port), nil
+	return cmp.Or(s.findRoutedAddr(ctx), named, s.findInterfaceAddr([]string{"all"}), loopback)
+}
+
+// routeLookupTimeout is short, because the start waits for it and the default route is nearly as good.
+const routeLookupTimeout = 2 * time.Second
+
+// findRoutedAddr returns the address of the route to a peer or of the default route, or the zero Addr.
+func (s *Self) findRoutedAddr(ctx context.Context) netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, routeLookupTimeout)
+	defer cancel()
+
+	c := Config{Join: s.Join, Port: s.Listen.Port(), Resolver: s.Resolver}
+	peers, _ := c.Peers(ctx) // the search for peers reports the error
+
+	for _, destination := range slices.Concat(peers, route.Defaults) {
+		if source := route.FindSource(destination); source.IsGlobalUnicast() {
+			return source
+		}
+	}
+	return netip.Addr{}
 }
 
 // resolveAddress parses and resolves Address.
@@ -64,16 +115,16 @@ func (s *Self) resolveAddress(ctx context.Context, port uint16) (netip.AddrPort,
 	return netip.AddrPortFrom(slices.MinFunc(ips, compareRanks).Unmap(), port), nil
 }
 
-// findInterfaceAddr returns the best usable address of the interfaces. It skips interfaces that do
-// not exist.
-func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
+// findInterfaceAddr returns the best usable address of some interfaces, or the zero Addr. It skips
+// interfaces that do not exist.
+func (s *Self) findInterfaceAddr(names []string) netip.Addr {
 	addrs := s.Addrs
 	if addrs == nil {
 		addrs = listInterfaceAddrs
 	}
 
 	var all []netip.Addr
-	for _, name := range s.Interfaces {
+	for _, name := range names {
 		list, err := addrs(name)
 		if err == nil {
 			all = append(all, list...)
@@ -85,9 +136,9 @@ func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
 	}
 	slices.SortStableFunc(all, compareRanks)
 	if len(all) == 0 || rankAddr(all[0]) == unusableRank {
-		return netip.Addr{}, false
+		return netip.Addr{}
 	}
-	return all[0], true
+	return all[0]
 }
 
 // unusableRank is the rank of addresses that no peer can use.

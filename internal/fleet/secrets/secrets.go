@@ -13,6 +13,7 @@ package secrets
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +31,27 @@ const minBytes = 16
 // A List has the secrets that a node accepts. It signs with the first. A List is never empty.
 type List []Secret
 
+// misplacedKeyword matches an attempt to add a secret that would change the previous one instead.
+var misplacedKeyword = regexp.MustCompile(`(?i)accept\s*:|\n\s*accept[ =]`)
+
+// FindSlip names a part of the secrets that is probably not meant to be one, or returns "". Such a file is
+// valid, because a running cluster may have it on all nodes.
+func (l List) FindSlip() string {
+	for _, secret := range l {
+		switch text := string(secret); {
+		case strings.HasPrefix(text, "\ufeff"):
+			return "a byte-order mark"
+		case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
+			return "the encoding UTF-16"
+		case comment.MatchString(text):
+			return "a comment"
+		}
+	}
+	return ""
+}
+
+var comment = regexp.MustCompile(`(^|\s)(#|//) |^#.*\n`)
+
 // Parse parses a file. It trims the white space around each secret, which editors add.
 func Parse(content []byte) (List, error) {
 	var list List
@@ -38,6 +60,8 @@ func Parse(content []byte) (List, error) {
 		switch {
 		case part == "none":
 			list = append(list, None)
+		case misplacedKeyword.MatchString(part):
+			return nil, errors.New(`has "accept:" within a secret; write it in lower case, at the start of a line of its own`)
 		case len(part) < minBytes:
 			return nil, fmt.Errorf("holds %d bytes; a secret needs %d, such as: head -c 32 /dev/urandom | base64",
 				len(part), minBytes)

@@ -30,6 +30,24 @@ func TestParse(t *testing.T) {
 	f("none")
 	f("accept: " + first)
 	f(first + "\naccept:")
+	for _, slip := range []string{"accept: ", "\n  accept: ", "\nAccept: ", "\naccept : ", "\naccept "} {
+		f(first + slip + second)
+	}
+}
+
+func TestSlipsAreNamed(t *testing.T) {
+	for secret, want := range map[Secret]string{
+		first:                 "",
+		"#" + first:           "",
+		"\ufeff" + first:      "a byte-order mark",
+		"\xff\xfe" + first:    "the encoding UTF-16",
+		"# rotated\n" + first: "a comment",
+		first + " # rotated":  "a comment",
+	} {
+		if got := (List{secret}).FindSlip(); got != want {
+			t.Errorf("%q has %q; want %q", secret, got, want)
+		}
+	}
 }
 
 func FuzzParse(f *testing.F) {
