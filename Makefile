@@ -65,7 +65,7 @@ ci-rest: .cache/ci ## the steps of make ci that follow make test
 	@'$(RUNNER)' steps $(CI_STEPS)
 
 # Each part takes less than an hour, and is a job of .github/workflows/nightly.yml.
-LONG_STEPS = typecheck tagged faro neovim lint-heavy race-rest seeds-cluster large-rollout seeds-data cortex otelcol \
+LONG_STEPS = typecheck tagged faro neovim lint-heavy race-rest seeds-cluster starvation seeds-data cortex otelcol \
   debian old-releases latency soak-slots soak-inputs soak soak-kube ageing fuzz-1 fuzz-2 fuzz-3 cluster-test
 
 long: .cache/ci ## all other tests; needs root and KUBECONFIG; LONG_STEPS= selects parts, ALLOY= names Alloy's program

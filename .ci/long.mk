@@ -32,10 +32,11 @@ SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-d
 SEEDS  = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 60m
 
 seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtual time
-	@$(SEEDS) ./internal/testkit/sim -skip ATenthOfAThousand
+	@$(SEEDS) ./internal/testkit/sim -skip ShortageOfCPU
 
-large-rollout: .cache/ci ## a rollout among 1,000 simulated nodes; needs 7 GiB
-	@$(SEEDS) ./internal/testkit/sim -run ATenthOfAThousand
+starvation: .cache/ci build .cache/prometheus ## paused nodes, CPU limits, 100 real nodes and 250 simulated ones; needs an idle machine
+	@$(SEEDS) ./internal/testkit/sim -run ShortageOfCPU
+	@$(LONG_E2E) -run 'StarvedCluster|AHundredNodes' -at-once 3
 
 seeds-data: .cache/ci ## more seeds and larger sizes for the other packages
 	@$(SEEDS) $(filter-out ./internal/testkit/sim,$(SEEDED))
@@ -64,7 +65,7 @@ latency: .cache/ci build ## response times of OTLP during outages and reloads; n
 	@$(E2E) -run '^TestOtel(DeadReceiversDoNotBlockClients|ReloadsUnderLoad)$$' -at-once 1 -quiet
 
 soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, with long faults and fifty nodes
-	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|FiftyNodes|Overloaded|$(WITH_RELEASES)' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
+	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|FiftyNodes|AHundredNodes|StarvedCluster|Overloaded|$(WITH_RELEASES)' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
 	@$(LONG_E2E) -run 'TwentyNodes|FiftyNodes' # they need both cores
 	@$(LONG_E2E) -run Overloaded
 	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m

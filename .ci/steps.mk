@@ -29,7 +29,7 @@ PROMISES := $(PROMISES)|StaleDiscoveryCostsNoSlotAfterTheTakeover|LoadIsEvenedOu
 PROMISES := $(PROMISES)|LocalityIsRolledOutAtNoSlot|DemoLosesNothingAndMissesNoSlot
 PROMISES := $(PROMISES)|OutageLosesNothing|KillLosesNothingCommitted|LeavingNodesHandOverLogsProfilesAndTraces
 PROMISES := $(PROMISES)|LogLinesArriveThroughKillsRotationsAndOutages|OtelKillsWithoutReceiverLoseNothing
-PROMISES := $(PROMISES)|StorageOfOlderVersionIsDelivered
+PROMISES := $(PROMISES)|StorageOfOlderVersionIsDelivered|PausesOfAllNodesCostNoSlot
 PROMISED  = ^Test($(PROMISES))$$
 
 # Steps of make test.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -139,8 +140,7 @@ func TestRestartInPlaceCostsAtMostOneSlot(t *testing.T) {
 }
 
 // Peers take over the targets of a paused node, which does not scrape again until it has rejoined.
-// The node notices the short pauses but its peers may not, so only its own report shows which slots
-// it served.
+// If they have not noticed a short pause, the node scrapes its own slots late.
 func TestPausedNodeScrapesNoOldSlot(t *testing.T) {
 	t.Parallel()
 	f := func(d time.Duration) {
@@ -155,12 +155,17 @@ func TestPausedNodeScrapesNoOldSlot(t *testing.T) {
 			t.Logf("all nodes took part %s after waking", time.Since(woke))
 			c.wait(2 * slotInterval)
 			c.checkFailover("b", at)
+
+			wasFoundDead := strings.Contains(c.node("a").readLogTail(), "a node is dead")
+			if !wasFoundDead && d > leadTime {
+				t.Error("the peers have not taken over")
+			}
 			for _, s := range c.listScrapesBy("b", woke) {
-				if s.Time.Sub(woke) < leadTime/2 {
+				if wasFoundDead && s.Time.Sub(woke) < leadTime/2 {
 					t.Errorf("the woken node scraped %s after %s", s.Target, s.Time.Sub(woke))
 				}
 			}
-			if d <= maxSilence {
+			if d <= maxSilence || !wasFoundDead {
 				c.checkNoSlots("doubled", c.collectSlotStats(at.Add(-slotInterval), time.Now(), anyScrape).doubled)
 			}
 			c.checkNoStaleMarkers()

@@ -23,6 +23,8 @@ type fixture struct {
 	targets *testbed.Server
 	sink    *testbed.Server // nil while the receiver is down
 
+	interval time.Duration // of the slots; 0: slotInterval
+
 	// Before this time, nodes may have been paused for up to maxPausedDelay.
 	pausedBefore time.Time
 }

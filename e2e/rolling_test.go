@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -119,18 +118,7 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 	from, unordered := time.Now(), c.receiver.Report().OutOfOrder // the first nodes may each start alone
 	for range rounds {
 		for batch := range slices.Chunk(names, 5) {
-			for _, name := range batch {
-				c.node(name).signal(syscall.SIGTERM)
-			}
-			for _, name := range batch {
-				if code := c.node(name).awaitExit(30 * time.Second); code != 0 {
-					t.Errorf("%s exited with code %d", name, code)
-				}
-				c.node(name).launch()
-			}
-			for _, name := range batch {
-				c.node(name).awaitReady()
-			}
+			c.restartTogether(batch)
 		}
 	}
 	awaitAll()

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,8 +63,9 @@ func (fx *fixture) collectSlotStats(from, to time.Time, ok func(testbed.Scrape) 
 		name, path := g.Labels["instance"], g.Labels["__metrics_path__"]
 		seen := slices.DeleteFunc(fx.fleet.Scrapes(n), func(s testbed.Scrape) bool { return s.Time.After(to) || !ok(s) })
 		key := owner.TargetKey(labels.FromStrings("__address__", g.Targets[0], "__metrics_path__", path, "instance", name))
-		for at := owner.NextSlot(key, slotInterval, from); !at.Add(slotLate).After(to); at = at.Add(slotInterval) {
-			t.addSlot(slot{name, at, filterScrapes(seen, at.Add(-slotEarly), at.Add(slotInterval-slotEarly))})
+		interval := cmp.Or(fx.interval, slotInterval)
+		for at := owner.NextSlot(key, interval, from); !at.Add(slotLate).After(to); at = at.Add(interval) {
+			t.addSlot(slot{name, at, filterScrapes(seen, at.Add(-slotEarly), at.Add(interval-slotEarly))})
 		}
 		t.recordGaps(name, seen, from, to)
 	}

@@ -23,7 +23,7 @@ jobs:
           - lint-heavy
           - race-rest
           - seeds-cluster
-          - large-rollout
+          - starvation
           - seeds-data
           - cortex
           - otelcol

@@ -1,0 +1,272 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+)
+
+// pauseInTurn pauses each node once in each period, and returns after that many rounds.
+func (c *cluster) pauseInTurn(names []string, pause, period time.Duration, rounds int) {
+	var wg sync.WaitGroup
+	for i, name := range names {
+		process := c.node(name).cmd.Process
+		wg.Go(func() {
+			time.Sleep(period * time.Duration(i) / time.Duration(len(names)))
+			for range rounds {
+				_ = process.Signal(syscall.SIGSTOP) // the slots show it if the process has ended
+				time.Sleep(pause)
+				_ = process.Signal(syscall.SIGCONT)
+				time.Sleep(period - pause)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// listProblemCodes returns the codes in the status of a node, or false if it does not respond.
+func (d *divvy) listProblemCodes() (codes []condition.Code, ok bool) {
+	var f report.Fleet
+	_, body := d.get("/api/v0/fleet/status")
+	if err := json.Unmarshal([]byte(body), &f); err != nil {
+		return nil, false
+	}
+
+	for _, p := range f.Problems {
+		codes = append(codes, p.Code)
+	}
+	return codes, true
+}
+
+// As on overloaded hosts, each node is paused for 1.5 seconds of every five.
+func TestPausesOfAllNodesCostNoSlot(t *testing.T) {
+	names := nameNodes(3)
+	c, from := startCluster(t, names...)
+	c.pauseInTurn(names, 1500*time.Millisecond, 5*time.Second, 3)
+
+	stats := c.collectSlotStats(from, time.Now(), anyScrape)
+	t.Log(stats)
+	c.checkNoSlots("missed", stats.missed)
+	c.checkDelivered()
+
+	if codes, _ := c.node("a").listProblemCodes(); !slices.Equal(codes, []condition.Code{condition.CPUShortage}) {
+		t.Errorf("the status has the problems %v; want only the shortage of CPU time", codes)
+	}
+}
+
+func TestStarvedClustersStoreTheirSlotsInPrometheus(t *testing.T) {
+	long.Require(t)
+	f := func(nodes int, pause, period time.Duration) {
+		t.Run(fmt.Sprint(nodes, " nodes ", pause, " of ", period), func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, nodes)
+			names := nameNodes(nodes)
+			prometheus := newPrometheus(&logFixture{fixture: c.fixture, divvy: c.newDivvy()})
+			for _, name := range names {
+				c.node(name).editConfig(":29009", ":29090")
+			}
+			c.startGradually(names)
+
+			from := time.Now()
+			c.pauseInTurn(names, pause, period, int(time.Minute/period))
+			c.wait(time.Until(from.Add(100 * time.Second)))
+
+			const window = 30 * time.Second
+			for end := from.Add(window); end.Before(time.Now()); end = end.Add(window) {
+				stored := fmt.Sprintf("count_over_time(testbed_scrapes_total[30s] @ %s)", formatUnixTime(end))
+				share := fmt.Sprintf("sum(clamp_max(%s / %d, 1)) / %d", stored, window/slotInterval, clusterTargets)
+
+				t.Logf("share of the samples until %s: %s", end.Sub(from), prometheus.query(share))
+				if len(prometheus.query(share+" >= 0.9")) == 0 {
+					t.Error("want at least 0.9")
+				}
+			}
+
+			last := c.collectSlotStats(time.Now().Add(-3*slotInterval), time.Now(), anyScrape)
+			c.checkNoSlots("missed", last.missed)
+			c.checkNoSlots("doubled", last.doubled)
+		})
+	}
+
+	f(3, 1500*time.Millisecond, 5*time.Second)
+	f(3, 3*time.Second, 6*time.Second)
+	f(20, 3*time.Second, 6*time.Second)
+}
+
+// editConfig replaces a text in the configuration file.
+func (d *divvy) editConfig(before, after string) {
+	d.fx.t.Helper()
+	text, err := os.ReadFile(d.path("config.alloy"))
+	check(d.fx.t, err)
+	d.configure(strings.Replace(string(text), before, after, 1))
+}
+
+// startGradually starts two new nodes a second, and waits until all nodes converge.
+func (c *cluster) startGradually(names []string) {
+	c.t.Helper()
+	for _, name := range names {
+		if d := c.node(name); d.cmd == nil {
+			d.launch()
+			c.wait(500 * time.Millisecond)
+		}
+	}
+
+	c.waitUntil(3*time.Minute, "all nodes take part", func() bool {
+		c.wait(time.Second)
+		return c.hasConverged(names...)
+	})
+}
+
+// measureUsage returns the mean CPU time of the nodes in cores, and the bytes that each writes in a second.
+func (c *cluster) measureUsage(period time.Duration) (cores, bytes float64) {
+	c.t.Helper()
+	read := func() (seconds, written float64) {
+		for _, d := range c.nodes {
+			process, err := procfs.NewProc(d.cmd.Process.Pid)
+			check(c.t, err)
+			stat, err := process.Stat()
+			check(c.t, err)
+			io, err := process.IO()
+			check(c.t, err)
+
+			seconds += stat.CPUTime()
+			written += float64(io.WChar)
+		}
+		return seconds, written
+	}
+
+	secondsBefore, writtenBefore := read()
+	c.wait(period)
+	seconds, written := read()
+
+	total := float64(len(c.nodes)) * period.Seconds()
+	return (seconds - secondsBefore) / total, (written - writtenBefore) / total
+}
+
+// limitCPU puts the running process into a control group of version 1 or 2 with a quota.
+func (d *divvy) limitCPU(cores float64) {
+	t := d.fx.t
+	t.Helper()
+
+	root, quotaFile := "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us"
+	if _, err := os.Stat(root); err != nil {
+		root, quotaFile = "/sys/fs/cgroup", "cpu.max"
+	}
+
+	group, err := os.MkdirTemp(root, "divvy-test-")
+	if err != nil {
+		t.Skipf("needs a control group: %v", err)
+	}
+	t.Cleanup(func() {
+		d.kill()
+		check(t, os.Remove(group))
+	})
+
+	const periodMicros = 100_000
+	check(t, os.WriteFile(filepath.Join(group, quotaFile), fmt.Append(nil, int(cores*periodMicros)), 0))
+	check(t, os.WriteFile(filepath.Join(group, "cgroup.procs"), fmt.Append(nil, d.cmd.Process.Pid), 0))
+}
+
+// startHeavyNodes starts five nodes with a million series, which they share or divide evenly.
+func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
+	names := nameNodes(5)
+	c := newCluster(t, len(names))
+
+	// The usual receiver keeps every sample.
+	c.targets.Close()
+	c.stopReceiver()
+	c.fleet = testbed.NewFleet(testbed.FleetConfig{Targets: 200, Series: 5000, Gzip: true, Precompress: true})
+	c.receiver = testbed.NewReceiver(testbed.ReceiverConfig{})
+	c.targets = c.serve(c.host+":29100", c.fleet)
+	c.startReceiver()
+
+	// The nodes get their targets once all are ready, or the first would begin with the backlog of all.
+	for _, name := range names {
+		d := c.node(name)
+		d.configure("")
+		d.currentArgs = nil
+		if !isClustered {
+			d.args = nil
+		}
+		d.launch()
+	}
+	for _, d := range c.nodes {
+		d.awaitReady()
+	}
+
+	for i, name := range names {
+		config := c.formatTimedConfig(2*time.Second, 2*time.Second, "clustering { enabled = true }\n", c.formatEndpoint(29009, ""))
+
+		var kept []string
+		for k, line := range strings.Split(config, "\n") {
+			if isClustered || !strings.Contains(line, "__address__") || k%len(names) == i {
+				kept = append(kept, line)
+			}
+		}
+
+		d := c.node(name)
+		d.configure(strings.Join(kept, "\n"))
+		d.signal(syscall.SIGHUP)
+	}
+
+	c.wait(20 * time.Second)
+	if isClustered { // for 64 seconds after a change, the backlogs of the nodes wait for each other
+		c.wait(45 * time.Second)
+	}
+	return c
+}
+
+// Each node may use half of the CPU time that a fifth of the targets needs.
+func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
+	long.Require(t)
+
+	var limit float64
+	measure := func(name string, isClustered bool) (scrapes int64) {
+		t.Run(name, func(t *testing.T) {
+			c := startHeavyNodes(t, isClustered)
+			if limit == 0 {
+				needed, _ := c.measureUsage(10 * time.Second)
+				limit = needed / 2
+			}
+			for _, d := range c.nodes {
+				d.limitCPU(limit)
+			}
+			c.wait(15 * time.Second)
+
+			before := c.receiver.Report().Scrapes
+			c.wait(time.Minute)
+			scrapes = c.receiver.Report().Scrapes - before
+
+			var codes []condition.Code
+			c.waitUntil(time.Minute, "the status responds", func() (ok bool) {
+				codes, ok = c.node("a").listProblemCodes()
+				return ok
+			})
+
+			t.Logf("%d of 6000 scrapes were delivered with %.3f cores each; problems: %v", scrapes, limit, codes)
+			if !slices.Contains(codes, condition.CPUShortage) {
+				t.Error("the status does not name the shortage of CPU time")
+			}
+		})
+		return scrapes
+	}
+
+	single := measure("single", false)
+	if clustered := measure("clustered", true); 10*clustered < 9*single {
+		t.Errorf("the cluster delivers %d scrapes, and single nodes %d", clustered, single)
+	}
+}
