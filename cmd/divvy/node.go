@@ -87,6 +87,7 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 	self := m.cfg.Self
 	self.Listen = listen
 	self.Join = m.cfg.Peers.Join
+	self.PrefersRoute = slices.Equal(self.Interfaces, defaultInterfaces())
 	node.Advertise, err = self.Find(context.Background())
 	if err != nil {
 		return err
@@ -235,12 +236,7 @@ func (m *clusterMember) joinAndLeave(ctx context.Context) {
 		return
 	}
 
-	m.awaitReadyToJoin(ctx)
-	if ctx.Err() == nil {
-		m.node.SetSharing(m.inventory.pipeline.SharesDiscovery())
-		m.scale.MeasureFixed()
-		m.node.Ready()
-	}
+	m.joinWhenPrimed(ctx)
 
 	<-ctx.Done()
 	close(m.leaving)

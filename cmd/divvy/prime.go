@@ -5,9 +5,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -60,17 +62,53 @@ type discoverer interface{ HasFoundAll() bool }
 // A targetReader is a component that is not primed before its arguments have had a target.
 type targetReader interface{ AwaitsTargets() bool }
 
+// joinWhenPrimed makes the node join. If it has stopped waiting only because its peers were gone, it gives its
+// share back when one of them returns.
+func (m *clusterMember) joinWhenPrimed(ctx context.Context) {
+	measureFixed := sync.OnceFunc(m.scale.MeasureFixed)
+	for {
+		elsewhere := m.awaitReadyToJoin(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+
+		m.node.SetSharing(m.inventory.pipeline.SharesDiscovery())
+		measureFixed()
+		m.node.Ready()
+
+		if !m.awaitBetterPeer(ctx, elsewhere) {
+			return
+		}
+		m.log.Warn("leaving the shared work to other nodes: they run components that are not ready here")
+		m.node.Unready()
+	}
+}
+
+// awaitBetterPeer returns true when a peer has one of these IDs, and false when this node has all or ctx is done.
+func (m *clusterMember) awaitBetterPeer(ctx context.Context, ids []string) bool {
+	for backoff.Sleep(ctx, propagationTime) {
+		missing := slices.DeleteFunc(m.listUnprimed(), func(id string) bool { return !slices.Contains(ids, id) })
+		if len(missing) == 0 {
+			return false
+		}
+		if len(m.node.AnyHas(ctx, missing)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // awaitReadyToJoin returns when all components are primed, when the remaining ones are not primed
 // on any peer either, or when ctx is done. Joining with fewer components than the peers would leave
-// targets unscraped.
-func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
+// targets unscraped. It returns the IDs that peers have had before, and that may still be missing.
+func (m *clusterMember) awaitReadyToJoin(ctx context.Context) (seen []string) {
 	begin := time.Now()
 	isFinal := m.mayStopWaiting
 
 	for {
 		missing := awaitPrimed(ctx, m.listUnprimed, isFinal)
 		if len(missing) == 0 {
-			return
+			return nil
 		}
 
 		log := m.log.With("waited", time.Since(begin).Round(time.Second))
@@ -79,16 +117,17 @@ func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 		case !slices.Equal(missing, m.listUnprimed()): // a module may have arrived meanwhile
 			continue
 		case len(elsewhere) > 0:
+			seen = elsewhere
 			log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
 				"components", strings.Join(elsewhere, ", "))
 		case m.lacksOnlyTargets(missing):
 			log.Info("joining the cluster although some components have no targets",
 				"components", strings.Join(missing, ", "))
-			return
+			return seen
 		default:
 			log.Warn("joining the cluster although some components are not ready: no other node has them either",
 				"components", strings.Join(missing, ", "))
-			return
+			return seen
 		}
 
 		// Other nodes have targets, so an empty list is not the last one. If they end, this node must do

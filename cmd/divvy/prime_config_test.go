@@ -40,6 +40,13 @@ func TestANodeWaitsForConfigurationOnlyIfAPeerHasIt(t *testing.T) {
 
 			first.cancel()
 			waitFor(t, waitTimeout, "the second node runs its other pipelines", second.cluster.node.IsReady)
+
+			// The second node polls the server too rarely to notice that it is back.
+			if name == "remotecfg" {
+				isDown.Store(false)
+				startCollector(t, config, asNode("third", second.Addr()))
+				waitFor(t, waitTimeout, "the second node gives its share back", func() bool { return !second.isReady() })
+			}
 		})
 	}
 

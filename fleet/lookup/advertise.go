@@ -19,6 +19,9 @@ type Self struct {
 	Interfaces []string // searched if Address is empty; "all" selects every interface
 	Join       []string // as in Config; the route to them selects the address if Interfaces have none
 
+	// PrefersRoute makes that route also win over Interfaces, which are only a guess.
+	PrefersRoute bool
+
 	Listen   netip.AddrPort // the listen address; its port is the default for Address
 	Resolver Resolver       // of a name in Address; nil: net.DefaultResolver
 
@@ -65,24 +68,42 @@ func (s *Self) detectAddr(ctx context.Context) netip.Addr {
 	named := s.findInterfaceAddr(s.Interfaces)
 	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	searchesMachine := len(s.Interfaces) > 0 && s.Addrs == nil
-	if named.IsGlobalUnicast() || !searchesMachine {
+	switch {
+	case !searchesMachine:
 		return cmp.Or(named, loopback)
+	case !named.IsGlobalUnicast():
+		routed := findRoutedAddr(slices.Concat(s.lookUpPeers(ctx), route.Defaults))
+		return cmp.Or(routed, named, s.findInterfaceAddr([]string{"all"}), loopback)
+	case s.PrefersRoute && hasAlternative(named):
+		// The first interface may be behind a NAT, as in many virtual machines.
+		if routed := findRoutedAddr(s.lookUpPeers(ctx)); routed.BitLen() == named.BitLen() {
+			return routed
+		}
 	}
-	return cmp.Or(s.findRoutedAddr(ctx), named, s.findInterfaceAddr([]string{"all"}), loopback)
+	return named
+}
+
+// hasAlternative reports whether this machine has another global address of the same family.
+func hasAlternative(addr netip.Addr) bool {
+	all, _ := listInterfaceAddrs("all") // without them, there is no choice
+	return slices.ContainsFunc(all, func(a netip.Addr) bool { return a != addr && rankAddr(a) == rankAddr(addr) })
 }
 
 // routeLookupTimeout is short, because the start waits for it and the default route is nearly as good.
 const routeLookupTimeout = 2 * time.Second
 
-// findRoutedAddr returns the address of the route to a peer or of the default route, or the zero Addr.
-func (s *Self) findRoutedAddr(ctx context.Context) netip.Addr {
+func (s *Self) lookUpPeers(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, routeLookupTimeout)
 	defer cancel()
 
 	c := Config{Join: s.Join, Port: s.Listen.Port(), Resolver: s.Resolver}
 	peers, _ := c.Peers(ctx) // the search for peers reports the error
+	return peers
+}
 
-	for _, destination := range slices.Concat(peers, route.Defaults) {
+// findRoutedAddr returns the first global address from which a destination is reached, or the zero Addr.
+func findRoutedAddr(destinations []string) netip.Addr {
+	for _, destination := range destinations {
 		if source := route.FindSource(destination); source.IsGlobalUnicast() {
 			return source
 		}

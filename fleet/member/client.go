@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -196,7 +197,8 @@ func (c *peerClient) probePeer(ctx context.Context, name string, instance roster
 
 // anyHas implements [Node.AnyHas].
 func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
-	peers := c.state.listLiving()
+	// Two nodes that lack different components would otherwise wait for each other.
+	peers := slices.DeleteFunc(c.state.listLiving(), func(e roster.Entry) bool { return e.From.IsZero() })
 	has := make([]atomic.Bool, len(components))
 
 	var wg sync.WaitGroup

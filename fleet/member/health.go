@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -132,6 +133,7 @@ func (s *clusterState) listFaults() []error {
 			a.Name, a.Addr, b.Addr))
 	}
 
+	errs = append(errs, listLoopbackPeers(s.cfg.Advertise, s.roster.Living(now))...)
 	if skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
 	}
@@ -145,6 +147,23 @@ func (s *clusterState) listFaults() []error {
 	}
 	if s.secretError != nil {
 		errs = append(errs, condition.Errorf(condition.SecretFailing, "%w", s.secretError))
+	}
+	return errs
+}
+
+// listLoopbackPeers returns an error for each peer that advertises this node's own port on loopback.
+func listLoopbackPeers(own netip.AddrPort, peers []roster.Entry) (errs []error) {
+	if own.Addr().IsLoopback() {
+		return nil
+	}
+
+	for i := range peers {
+		addr, _ := netip.ParseAddrPort(peers[i].Addr)
+		if addr.Addr().IsLoopback() && addr.Port() == own.Port() {
+			errs = append(errs, condition.Errorf(condition.AddressUnreachable,
+				"node %s advertises the loopback address %s: correct its --server.http.listen-addr or --cluster.advertise-address",
+				peers[i].Name, addr))
+		}
 	}
 	return errs
 }

@@ -112,6 +112,14 @@ func (n *Node) SetConfig(hash uint64) {
 // finished.
 func (n *Node) Ready() { n.state.markReady() }
 
+// Unready gives up this node's share at once, until the next call of Ready.
+func (n *Node) Unready() {
+	n.state.update(func(r *roster.Roster, now time.Time) {
+		n.state.isReady = false
+		r.Unready(now)
+	})
+}
+
 // Leave announces that this node stops, and returns when its last slot has
 // been served, or when ctx is done.
 func (n *Node) Leave(ctx context.Context) error {
@@ -196,7 +204,8 @@ func (n *Node) Host(node string) string {
 	return host
 }
 
-// AnyHas returns the components for which Config.Has is true on at least one peer that responds.
+// AnyHas returns the components for which Config.Has is true on at least one peer that has joined and
+// responds.
 func (n *Node) AnyHas(ctx context.Context, components []string) []string {
 	return n.client.anyHas(ctx, components)
 }

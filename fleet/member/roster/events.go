@@ -49,6 +49,18 @@ func (r *Roster) Tick(now time.Time) {
 // nodes leave before that, or now if no other node participates.
 func (r *Roster) Ready(now time.Time) { r.lifecycle.markReady(now) }
 
+// Unready withdraws this node at once, until the next call of Ready.
+func (r *Roster) Unready(now time.Time) {
+	lc := &r.lifecycle
+	lc.readyAt = time.Time{}
+	lc.withdrawNow(now, now)
+
+	if lc.stage == Fenced {
+		lc.stage = Viewing
+		lc.fencedAt = time.Time{}
+	}
+}
+
 // Leave starts a graceful departure. It announces Until: a lead from now, or now if no other node
 // could take over. If From is still ahead, Until equals From, or is a lead later if too little time
 // remains to notify the peers. A node that is stepping aside keeps that effective time. The Depart

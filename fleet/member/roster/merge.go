@@ -84,9 +84,7 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 		r.deaths.recordDeath(now, p, e.DownAt.Add(storeLag))
 	case p.Down && !e.Down:
 		r.contact.recordRevival(now)
-		if r.watch.isLarge() {
-			r.ticks.recordSlowPeer(now, p.Name)
-		}
+		r.recordSlowPeer(now, p.Name)
 	}
 
 	if e.Seq > p.Seq {

@@ -129,8 +129,8 @@ func (r *Roster) trackIgnoredPauses(now time.Time, delay time.Duration) {
 		return
 	}
 
-	// Three pulses are missing. After a delay, they may still wait in this node's sockets.
-	isPaused := func(p *peerState) bool { return now.Add(p.estimateSkew()).Sub(p.lastClock) > 2*lateTick }
+	// After a delay, the pulses may still wait in this node's sockets.
+	isPaused := func(p *peerState) bool { return now.Add(p.estimateSkew()).Sub(p.lastClock) > slowPulseGap }
 
 	switch {
 	case delay > lateTick:

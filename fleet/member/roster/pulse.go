@@ -46,8 +46,9 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 
 	// Each watcher sees such a pause, also if it is too short for a verdict.
 	wasWatched := !peer.watchedSince.IsZero() && peer.pulsedAt.After(peer.watchedSince)
-	if rtt < 0 && wasWatched && r.watch.isLarge() && p.Clock.Sub(peer.lastClock) > r.cfg.Silence-lateTick {
-		r.ticks.recordSlowPeer(now, name)
+	hasGap := p.Clock.Sub(peer.lastClock) > slowPulseGap
+	if rtt < 0 && wasWatched && hasGap {
+		r.recordSlowPeer(now, name)
 	}
 
 	peer.markSeen(now)

@@ -6,6 +6,9 @@ const (
 	// lateTick is three regular ticks, so ordinary jitter does not count.
 	lateTick = 750 * time.Millisecond
 
+	// slowPulseGap is the time between two pulses if three are missing, less some jitter.
+	slowPulseGap = 1750 * time.Millisecond
+
 	// starvationPeriod is how long a sign of too little CPU time counts. It links the pauses of an overloaded
 	// host, and lets a cluster detect failures at full speed soon after them.
 	starvationPeriod = 30 * time.Second
@@ -53,7 +56,14 @@ func (l *tickLog) isStarved(now time.Time) bool { return now.Sub(l.starvedAt).Ab
 
 // recordSlowPeer records that a peer of a large cluster has seemed dead. The scheduler of a busy host favours
 // idle processes, so this node may notice a shortage only by its peers.
-func (l *tickLog) recordSlowPeer(now time.Time, name string) {
+func (r *Roster) recordSlowPeer(now time.Time, name string) {
+	// If all peers were silent together, the fault is in this node's network.
+	wasCutOff := now.Sub(maxTime(r.watch.silencedAt, r.contact.isolatedAt)) < starvationPeriod
+	if wasCutOff || !r.watch.isLarge() {
+		return
+	}
+
+	l := r.ticks
 	if name != l.slowPeer && now.Sub(l.slowPeerAt).Abs() < starvationPeriod {
 		l.strainedAt = now
 	}

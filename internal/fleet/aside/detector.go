@@ -117,8 +117,10 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 func (d *Detector) planPoll(now time.Time, probers int) int {
 	elapsed := now.Sub(d.polledAt)
 	isDue := elapsed >= pollPeriod
-	mayFlapAlone := d.contact.IsFlapping && !d.flapsAlone && now.Sub(d.sharedAt) >= sharedFlapPause
-	isFlapCheckDue := mayFlapAlone && elapsed >= flapPollPeriod
+
+	// A node that flaps alone keeps checking, because its peers may become starved while it stands aside.
+	needsFlapCheck := d.contact.IsFlapping && now.Sub(d.sharedAt) >= sharedFlapPause
+	isFlapCheckDue := needsFlapCheck && elapsed >= flapPollPeriod
 	isSuspectCheckDue := isDue && len(d.lists.suspects) > 0
 
 	switch {
@@ -167,22 +169,31 @@ func (d *Detector) Record(now time.Time, c Check, own Report, peers map[string]R
 
 	d.lists.recordReports(now, own, peers, len(c.Peers)+1)
 
-	if d.contact.IsFlapping && !d.flapsAlone {
-		steady := 0
-		for _, r := range peers {
-			if !r.WasInterrupted {
-				steady++
-			}
-		}
+	if d.contact.IsFlapping && d.lists.isComplete {
+		d.compareInterruptions(now, peers, len(c.Peers)+1)
+	}
+}
 
-		// The majority is of all polled nodes and this one. A silent peer may share the fault,
-		// so it does not count as steady.
-		d.flapsAlone = 2*steady > len(c.Peers)+1
-
-		interrupted := len(peers) - steady
-		if interrupted > steady {
-			d.sharedAt = now
+// compareInterruptions decides whether this node flaps alone. nodes counts it and the polled peers.
+func (d *Detector) compareInterruptions(now time.Time, peers map[string]Report, nodes int) {
+	interrupted := 0
+	for _, r := range peers {
+		if r.WasInterrupted {
+			interrupted++
 		}
+	}
+
+	// A silent peer may share the fault, so it does not count as steady.
+	steady := len(peers) - interrupted
+	switch {
+	case 2*steady > nodes:
+		d.flapsAlone = true
+	case interrupted > steady:
+		if d.flapsAlone && !d.returnAt.IsZero() { // the peers can do its work no better
+			d.returnAt = now
+		}
+		d.flapsAlone = false
+		d.sharedAt = now
 	}
 }
 

@@ -61,7 +61,9 @@ func Parse(content []byte) (List, error) {
 		case part == "none":
 			list = append(list, None)
 		case misplacedKeyword.MatchString(part):
-			return nil, errors.New(`has "accept:" within a secret; write it in lower case, at the start of a line of its own`)
+			return nil, errors.New(`has "accept" within a secret; begin a line of its own with exactly "accept:"`)
+		case part == "" && strings.Contains(string(content), "accept:"):
+			return nil, errors.New(`lacks a secret; write one on the first line, and one after each "accept:"`)
 		case len(part) < minBytes:
 			return nil, fmt.Errorf("holds %d bytes; a secret needs %d, such as: head -c 32 /dev/urandom | base64",
 				len(part), minBytes)

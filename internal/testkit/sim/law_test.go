@@ -148,6 +148,24 @@ func TestANodeThatPausesAloneDoublesNothingAfterItsPauses(t *testing.T) {
 	})
 }
 
+func TestANodeDoesNotStandAsideForStarvedPeers(t *testing.T) {
+	playSeeds(t, budget{seeds: 5, divisor: 20}, func(seed uint64) string {
+		w := newLawWorld(5*seed + 1) // three nodes
+		w.schedulePauses(rhythm{pause: 2 * time.Second, period: 7 * time.Second}, w.nodes[:1])
+		w.Run(30 * time.Second)
+		if len(w.ListAside()) != 1 {
+			return "the node that pauses alone does not stand aside"
+		}
+
+		w.schedulePauses(rhythms[2], w.nodes[1:])
+		w.Run(30 * time.Second)
+		if len(w.ListAside()) > 0 {
+			return w.describeStages()
+		}
+		return ""
+	})
+}
+
 func TestStarvedNodesStillTakeOverFromADeadOne(t *testing.T) {
 	playSeeds(t, budget{seeds: 20, divisor: 10}, func(seed uint64) string {
 		w := newLawWorld(seed)
