@@ -60,6 +60,10 @@ func (e *Entry) AsideAt() time.Time {
 // StepAside announces that this node stops serving after Config.Lead. It returns an error if the
 // node is not serving or the cluster cannot spare it.
 func (r *Roster) StepAside(now time.Time, fault Fault) error {
+	// The announcement would hide from the inquiry that peers have found this node dead.
+	if r.inquiry.isOpen() {
+		return ErrNotServing
+	}
 	return r.lifecycle.stepAside(now, fault)
 }
 

@@ -174,15 +174,16 @@ func (n *Node) expireStates() {
 	}
 }
 
-// isUsable reports whether the baselines of a state may start a run. A checkpoint expires early,
-// because its owner has probably sent later ones to another successor.
+// isUsable reports whether the baselines of a state may start a run. A checkpoint expires early, and if
+// the next write was due in a pause of this node, because its owner has probably sent later ones to another
+// successor.
 func (n *Node) isUsable(st *state) bool {
 	// A state from the future was made with a wrong clock. Its run would not write until that time.
 	if st.Written > n.now+maxClockStep || st.Next > n.now+2*shard.Lookback {
 		return false
 	}
 	if st.kind == wire.Checkpoint {
-		return n.now <= st.Next+n.interval+gracePeriod
+		return n.now <= st.Next+n.interval+gracePeriod && st.Next >= n.resumedAt
 	}
 	return n.now <= st.Next+shard.Lookback
 }

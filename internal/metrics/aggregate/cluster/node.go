@@ -28,6 +28,9 @@ const (
 	// must be less than the time from the start of a pause to the first write of a successor.
 	pauseCheckInterval = 1_000
 
+	// After a longer delay of that call, peers may have found this node dead, and chosen another successor.
+	takeoverPause = 2_000
+
 	// queueTimeout allows for several retries. It is short because it may delay the first write after any
 	// move.
 	queueTimeout = 2_000 // for which it waits for queued samples
@@ -114,6 +117,7 @@ type Node struct {
 
 	now          int64 // of the latest Advance
 	pauseCheckAt int64 // a later Advance follows a pause; 0: there are no peers
+	resumedAt    int64 // the end of the latest pause above takeoverPause
 	wakeAt       int64
 	sealAt       int64 // when unsent samples are sent next
 	hasUnsent    bool

@@ -60,6 +60,11 @@ func (n *Node) allowForPause() {
 		n.shards[i].pausedFor += pause
 	}
 
+	if pause > takeoverPause {
+		n.resumedAt = n.now
+		n.expireStates()
+	}
+
 	// A successor starts a run after stateTimeout at the earliest.
 	if pause > stateTimeout {
 		n.heldUntil = n.now + stateTimeout
