@@ -112,7 +112,11 @@ func (r *Reporter) findCheck(polled pollResult[Node]) checkResult {
 		return own
 	}
 
-	i := slices.IndexFunc(polled.responses[1:], func(s nodeResponse[Node]) bool { return s.value.Coverage != nil })
+	// Of two nodes that survey, the later one by name only stands in, and has had less time.
+	i := slices.IndexFunc(polled.responses[1:], func(s nodeResponse[Node]) bool {
+		hasPriority := own.scope == watchedPeers || s.node < r.cfg.Self
+		return s.value.Coverage != nil && hasPriority
+	})
 	if i < 0 {
 		r.briefs.standInUntil.Store(r.cfg.Now().Add(standInPeriod))
 		return own
