@@ -27,7 +27,8 @@ const (
 	propagationTime = 3 * time.Second
 )
 
-// A node waits for these too, and asks its peers about them as for the IDs of components.
+// Besides components, a starting node waits for these. They are sent to peers like component IDs,
+// so their text must not change between releases.
 const (
 	topologyID = "the zones of the Kubernetes nodes"
 	remoteID   = "the configuration from the remotecfg server"

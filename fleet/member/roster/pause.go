@@ -13,7 +13,7 @@ import (
 //	                           ├─ otherwise, if all peers respond ─► continue, late
 //	                           └─ otherwise ─► continue, and ignore short pauses for a while
 const (
-	// inquiryTimeout delays the slots further, so it only allows for one repeated exchange.
+	// inquiryTimeout delays the slots further, so it allows for only a few attempts.
 	inquiryTimeout = time.Second
 
 	// maxIgnoredPause is below the 12 s after which the successor of an aggregate starts counting.
