@@ -1,7 +1,6 @@
 package order
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -19,10 +18,6 @@ const (
 	// finalCopies is how often the last message of a queue is sent. No reply can replace it, and a
 	// peer that misses it waits for a backlog that is gone.
 	finalCopies = 3
-
-	// maxObservers is the number of peers that learn of a backlog which needs no order. They relay it, or report
-	// it after a crash, and a few suffice for that.
-	maxObservers = 15
 )
 
 // An announcer tracks the messages that were sent to peers.
@@ -37,6 +32,10 @@ type announcer struct {
 	asked     time.Time       // the latest query to silent members
 	successor string          // peer that has received records since the last message
 	oldest    time.Time       // write time of the oldest of these records
+
+	pacer      pacer
+	wasUrgent  bool      // the latest broadcast was for a queue that was not settled
+	spreadHead time.Time // no peer knows an older head
 }
 
 func (a *announcer) addReply(to string, query bool) {
@@ -163,126 +162,3 @@ func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.
 
 // IsReplaceable reports whether the next message of the queue makes m obsolete.
 func (m Message) IsReplaceable() bool { return !m.Query && !m.Stopped && m.Successor == "" }
-
-// selectObservers returns the part of the audience that needs the messages of an unordered queue: the next
-// nodes by name, and those that know of its backlog and would take silence for a crash.
-func (t *Tracker) selectObservers(audience []string) (observers []string) {
-	first, _ := slices.BinarySearch(audience, t.self)
-	for i, name := range audience {
-		distance := (i - first + len(audience)) % len(audience)
-		if distance < maxObservers || t.informed[name] {
-			observers = append(observers, name)
-		}
-	}
-	return observers
-}
-
-// recordRecipients updates informed.
-func (t *Tracker) recordRecipients(m Message, recipients []string) {
-	if !m.isNotable() { // the end of a backlog goes to all of them
-		t.informed = nil
-		return
-	}
-
-	if t.informed == nil {
-		t.informed = map[string]bool{}
-	}
-	for _, name := range recipients {
-		t.informed[name] = true
-	}
-}
-
-// listAudience returns the peers, and the nodes that have sent messages without being members yet.
-func (t *Tracker) listAudience(l Local, now time.Time) []string {
-	all := slices.Clone(l.Peers)
-	for name, p := range t.peers {
-		if !p.isSilent(now) {
-			all = append(all, name)
-		}
-	}
-
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// listRecipients returns the nodes that need m.
-func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
-	audience := t.listAudience(l, now)
-	if l.Window == 0 && !m.Query {
-		audience = t.selectObservers(audience)
-	}
-
-	broadcast := t.isBroadcastDue(m, l.Policy)
-	if broadcast {
-		t.last = m
-	}
-	t.wasBehind = t.wasBehind || m.isNotable()
-
-	recipients := map[string]bool{}
-	hasNews := m.isNotable() || m.Query
-	for _, name := range audience {
-		_, notified := slices.BinarySearch(t.notified, name)
-		if broadcast || (!notified && hasNews) {
-			recipients[name] = true
-		}
-	}
-
-	for name, query := range t.replies {
-		// A queue that is behind sends heartbeats anyway, and its replies would cause replies.
-		// It only corrects a peer that waits for it without need.
-		p := t.peers[name]
-		waitsNeedlessly := p != nil && p.isWaitingFor(t.self) && !m.Head.Before(p.Head)
-		if query || !m.isNotable() || waitsNeedlessly {
-			recipients[name] = true
-		}
-	}
-
-	// The peers that wait need a fresh failure to time out.
-	if m.Failed.After(t.failed) {
-		t.failed = m.Failed
-		for name, p := range t.peers {
-			if p.mayBeWaitingFor(t.self) && !p.isSilent(now) {
-				recipients[name] = true
-			}
-		}
-	}
-
-	isReminderDue := now.Sub(t.reminded) >= reminderInterval
-	if m.WaitsFor != "" && (recipients[m.WaitsFor] || isReminderDue) {
-		recipients[m.WaitsFor] = true
-		t.reminded = now
-	}
-
-	t.notified = audience
-	t.replies = nil
-	return slices.Sorted(maps.Keys(recipients))
-}
-
-// isBroadcastDue reports whether all peers need m.
-func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
-	last := t.last
-	elapsed := m.Sent.Sub(last.Sent)
-	isHeartbeatDue := elapsed >= heartbeat || elapsed < 0
-	hasFailureChanged := m.Failing != last.Failing || (m.Failing && m.Probe != last.Probe)
-
-	switch {
-	case !m.isNotable():
-		return last.isNotable()
-	case !last.isNotable(), isHeartbeatDue, m.Successor != "":
-		return true
-	case m.Stalled != last.Stalled, hasFailureChanged:
-		return true
-	case m.Head.Before(last.Head), m.Head.IsZero() != last.Head.IsZero():
-		// With the last head, peers could overtake older records, or wait for records that are gone.
-		return true
-	case m.Head.Equal(last.Head):
-		return false
-	case !p.Strict:
-		// Peers may be a quarter of the window ahead. An update after a third of that keeps them sending.
-		return m.Head.Sub(last.Head) > p.Window/12
-	}
-
-	// Peers may wait for the head to pass a barrier.
-	hasPassedBarrier := !m.Head.Truncate(barrierStep).Equal(last.Head.Truncate(barrierStep))
-	return elapsed >= time.Second || m.WaitsFor != "" || hasPassedBarrier
-}

@@ -15,8 +15,9 @@
 // healthy receiver. A Tracker holds one node's state for one queue. It reads no clock and does no
 // I/O: Update returns a Plan for the caller to carry out.
 //
-// Announcements are limited in large clusters: a queue without order informs only a few peers, and
-// an overloaded cluster announces heads later unless the receiver fails.
+// Announcements are limited in large clusters. Each goes to 15 observers. The other peers get a head
+// in turn, or at once while a change of ownership concerns it. An overloaded cluster announces heads
+// later unless the receiver fails.
 //
 // Invariant: the queue with the oldest head waits for no other, so there is no deadlock.
 //

@@ -65,6 +65,7 @@ type Local struct {
 	MayRelay     bool
 	Relaying     bool
 	IsCutOff     bool // the records wait in other queues, none of which gets a response
+	IsSettled    bool // no change of ownership concerns the records; see Barriers.IsSettled
 	IsOverloaded bool // the cluster is large and short of CPU time
 	Contact
 
@@ -204,6 +205,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	t.head = l.Head
 	stalled := l.MayRelay && (l.Relaying || now.Sub(t.advanced) >= l.allowForOverload(stalledAfter))
 
+	t.recordMembers(l.Peers, now)
 	maps.DeleteFunc(t.successors, func(_ string, h successorHead) bool { return now.After(h.expires) })
 	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.isObsolete(now) })
 	plan.Lost = t.takeNewLosses()
@@ -227,6 +229,16 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	hasMovingHead := isCatchingUp || len(t.successors) > 0
 	plan.Busy = plan.Listening || (isOrdered && hasMovingHead)
 	return plan
+}
+
+// recordMembers takes membership as a sign of life for as long as a pacer may delay a peer's next message.
+func (t *Tracker) recordMembers(members []string, now time.Time) {
+	round := computeRound(len(members))
+	for _, name := range members {
+		if p := t.peers[name]; p != nil && !p.Stopped && now.Sub(p.lastSeen) < round {
+			p.listed = now
+		}
+	}
 }
 
 // isListening reports whether a backlog from before the start must wait for the peers' heads.

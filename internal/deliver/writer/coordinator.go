@@ -241,6 +241,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 	}
 
 	l.HeldBack = l.HeldBack && !l.Relaying
+	l.IsSettled = !inherited && !l.Relaying && qs.stamper.isSettled(cmp.Or(l.Head, time.Now()))
 	return l, heads
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -179,6 +180,9 @@ func (wr *writer) localState() order.Local {
 
 	l.Relaying = wr.transfer != nil && wr.transfer.relays
 	l.HeldBack = l.HeldBack && !l.Relaying
+
+	now := wr.node.clock()
+	l.IsSettled = len(wr.listQueues()) == 1 && !l.Relaying && wr.barriers.IsSettled(cmp.Or(l.Head, now), now)
 	return l
 }
 
