@@ -89,6 +89,10 @@ func (c *cluster) restartTogether(names []string) {
 		c.node(name).launch()
 	}
 	for _, name := range names {
-		c.node(name).awaitReady()
+		c.waitUntil(time.Minute, name+" is ready", func() bool {
+			c.wait(500 * time.Millisecond)
+			status, _ := c.node(name).get("/-/ready")
+			return status == http.StatusOK
+		})
 	}
 }

@@ -87,7 +87,10 @@ func (m *clusterMember) joinWhenPrimed(ctx context.Context) {
 
 // awaitBetterPeer returns true when a peer has one of these IDs, and false when this node has all or ctx is done.
 func (m *clusterMember) awaitBetterPeer(ctx context.Context, ids []string) bool {
-	for backoff.Sleep(ctx, propagationTime) {
+	// All nodes may be asking all others, so each makes about two requests a second.
+	interval := max(propagationTime, time.Duration(len(m.node.View().Load().Members()))*time.Second/2)
+
+	for backoff.Sleep(ctx, interval) {
 		missing := slices.DeleteFunc(m.listUnprimed(), func(id string) bool { return !slices.Contains(ids, id) })
 		if len(missing) == 0 {
 			return false

@@ -85,6 +85,9 @@ const (
 	// send their changes to each other directly.
 	gossipInterval = 500 * time.Millisecond
 
+	// defaultFanOut is the number of peers in each round of the gossip, as in Alloy.
+	defaultFanOut = 3
+
 	// idleTimeout is how long an unused connection to a peer stays open. It is short because the
 	// connection is pinged meanwhile, and a node contacts another peer every few seconds.
 	idleTimeout = 5500 * time.Millisecond

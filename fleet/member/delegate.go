@@ -77,6 +77,7 @@ func (d delegate) NotifyJoin(peer *memberlist.Node) {
 		ownState = s.Repeat()
 	})
 	d.g.state.recordMember(peer)
+	d.g.adjustFanOut()
 
 	// Only other software needs the state, and all nodes would gossip theirs at every join.
 	if member, _ := decodeMember(peer); peer.Name != d.g.cfg.Name && member.isForeign() {
@@ -88,12 +89,14 @@ func (d delegate) NotifyJoin(peer *memberlist.Node) {
 func (d delegate) NotifyUpdate(peer *memberlist.Node) {
 	d.g.counters.countEvent(eventUpdate)
 	d.g.state.recordMember(peer)
+	d.g.adjustFanOut()
 }
 
 // NotifyLeave records that a member left or was declared dead.
 func (d delegate) NotifyLeave(peer *memberlist.Node) {
 	d.g.counters.countEvent(eventLeave)
 	d.g.state.removeMember(peer, d.g.liveness.isStalled)
+	d.g.adjustFanOut()
 }
 
 // AckPayload returns this node's pulse for the response to a ping.

@@ -24,6 +24,7 @@ type gossiper struct {
 	counters *counters
 
 	transport *gossip.Transport
+	settings  *memberlist.Config
 	list      *memberlist.Memberlist
 	outbox    outbox
 	renew     chan struct{} // capacity 1; signals that the metadata has changed
@@ -45,11 +46,11 @@ func openGossiper(client *peerClient, c *counters) (*gossiper, error) {
 		Registry:      cfg.Registry,
 	})
 
-	settings := g.gossipConfig()
-	client.keys.configureGossip(settings)
+	g.settings = g.gossipConfig()
+	client.keys.configureGossip(g.settings)
 
 	var err error
-	g.list, err = memberlist.Create(settings)
+	g.list, err = memberlist.Create(g.settings)
 	if err != nil {
 		g.transport.Shutdown()
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -94,6 +95,21 @@ func (g *gossiper) gossipConfig() *memberlist.Config {
 	c.Conflict = callbacks
 	c.Logger = log.New(&logAdapter{log: g.cfg.Log}, "", 0)
 	return c
+}
+
+// adjustFanOut slows the gossip down where it only repeats what the nodes tell each other directly. After a
+// change, its packets would be most of the requests of a large cluster.
+//
+// Only the callbacks for members may call it: they hold the lock under which memberlist reads the setting.
+func (g *gossiper) adjustFanOut() {
+	fanOut := 1
+	if g.state.needsStatements() {
+		fanOut = defaultFanOut
+	}
+
+	if g.settings.GossipNodes != fanOut { // Create reads it without the lock
+		g.settings.GossipNodes = fanOut
+	}
 }
 
 // renewMetadata gossips the metadata after each change. memberlist may drop an

@@ -31,7 +31,7 @@ const (
 	// until this node's has been the same for settleTime, and briefs are requested every
 	// churnCheckInterval unless the surveyor finds another difference.
 	settleTime         = 6 * time.Second
-	churnCheckInterval = 2 * maxCheckInterval
+	churnCheckInterval = 4 * maxCheckInterval
 )
 
 // An overview is the part of a brief that describes other nodes.
