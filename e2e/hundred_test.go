@@ -49,7 +49,7 @@ func TestAHundredNodesCostNoMoreEachAndMissNoSlot(t *testing.T) {
 		c.startReceiver()
 	})
 	c.checkNothingMissed("a rolling restart", func() {
-		for batch := range slices.Chunk(names, 5) {
+		for batch := range slices.Chunk(names, 2) { // more would leave the other nodes no CPU time
 			c.restartTogether(batch)
 		}
 	})

@@ -92,6 +92,8 @@ func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 	mayLackReports := isLarge && s.haveDeathsJustEnded(now)
 	if isJoining || mayLackReports {
 		timeout /= 2
+	} else if isLarge {
+		timeout = max(timeout, maxLargeMismatch)
 	}
 
 	allAgree := true
@@ -130,6 +132,10 @@ func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 		s.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
 	}
 }
+
+// maxLargeMismatch allows for the time in which an announcement reaches all nodes of a large cluster. It is
+// below the lead, so an exchange still repairs a lost one in time.
+const maxLargeMismatch = 3 * time.Second
 
 // haveDeathsJustEnded reports whether the latest death became known recently, but long enough ago
 // that no further batch of reports is expected.

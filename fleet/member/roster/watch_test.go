@@ -176,6 +176,6 @@ func TestLargeClusterSyncsWithOneWatchedPeerAtATime(t *testing.T) {
 			t.Errorf("%s: syncs %v, want one with each of the %d watched peers", stage, got, len(watched))
 		}
 	}
-	f(Serving, 1)
+	f(Serving, 3)
 	f(Joining, 0.5)
 }
