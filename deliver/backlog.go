@@ -3,6 +3,7 @@ package deliver
 import (
 	"context"
 	"math"
+	"path"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,7 @@ type backlog struct {
 	endAtOpen uint64 // number of the first record that this process has written
 
 	resentBelow atomic.Uint64 // earlier records may have been sent by this process
+	sent        sentMark
 	pending     *pendingRecords
 	acked       chan struct{} // signal: more records are acknowledged
 }
@@ -48,6 +50,9 @@ func (b *backlog) openQueue() error {
 	if b.cfg.Resent {
 		b.firstSeq = math.MaxUint64
 	}
+	if !b.cfg.NoSearch && b.cfg.Isolate == nil { // only the receivers of samples reject repeats
+		b.sent.load(b.cfg.FS, path.Join(b.cfg.Dir(b.cfg.Root), sentFile), log.Stats().Records > 0)
+	}
 	return nil
 }
 
@@ -60,7 +65,8 @@ func (b *backlog) markResent(end uint64) {
 
 // isResent reports whether the receiver may have items of rec.
 func (b *backlog) isResent(rec queuedRecord) bool {
-	return rec.Seq < max(b.firstSeq, b.resentBelow.Load())
+	_, repeated := b.sent.read()
+	return rec.Seq < max(b.firstSeq, b.resentBelow.Load()) && rec.written <= repeated
 }
 
 // noteAppend keeps Head accurate until the first of recs is read.

@@ -22,6 +22,7 @@ const (
 // early when the drain starts, after RetryNow, and when another lane reaches the receiver.
 // It also ends when check returns true.
 func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int, check func() bool) error {
+	c.sent.trim()
 	c.load.retried.Add(1)
 	streak, elapsed := c.recordFailure(a)
 
@@ -106,10 +107,16 @@ func (c *receiverClient) logFailure(a Answer) {
 	c.cfg.Log.Warn("delivery failed; "+c.cfg.Items+" stay in the queue and will be retried", "reason", a.Text)
 }
 
-const (
-	maxUnreachableBackoff = 30 * time.Second // maximum backoff without a response
-	maxBarredBackoff      = time.Minute      // the backoff grows at least to this after Barred
-)
+// maxBackoff bounds the delay after an outage. Alloy's default for logs and profiles is five minutes.
+const maxBackoff = 30 * time.Second
+
+// findRetryTime returns the least time for that many retries, so that maxBackoff drops no data earlier.
+func findRetryTime(s Settings, retries int) time.Duration {
+	if backoff.Delay(s.MinBackoff, s.MaxBackoff, retries-1) <= maxBackoff {
+		return 0
+	}
+	return backoff.Sum(s.MinBackoff, s.MaxBackoff, retries)
+}
 
 // computeBackoff returns the wait after a failed attempt: Retry-After, or else a doubling duration.
 func computeBackoff(s Settings, a Answer, attempt int) time.Duration {
@@ -117,12 +124,9 @@ func computeBackoff(s Settings, a Answer, attempt int) time.Duration {
 		return a.RetryAfter
 	}
 
-	longest := s.MaxBackoff
-	switch {
-	case a.Outcome == Barred:
-		longest = max(longest, maxBarredBackoff)
-	case a.Unheard:
-		longest = min(longest, max(s.MinBackoff, maxUnreachableBackoff))
+	longest := max(s.MinBackoff, maxBackoff)
+	if a.Outcome != Barred { // denied access does not end by itself
+		longest = min(longest, s.MaxBackoff)
 	}
 	return backoff.Delay(s.MinBackoff, longest, attempt)
 }

@@ -32,9 +32,6 @@ const (
 	smallWindowBytes = 1 << 20
 	minSpeedUp       = 10
 
-	// maxRepeatTime bounds the long searches of a backlog that peers have overtaken, which looks repeated.
-	maxRepeatTime = 10 * time.Second
-
 	// laneTrialTime is the time that the lanes get after a part has failed.
 	laneTrialTime = 10 * time.Second
 )
@@ -98,7 +95,6 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 
 	previous := &flight{acked: make(chan struct{})}
 	close(previous.acked)
-	start := time.Now()
 	for count := 0; ctx.Err() == nil; count++ {
 		// Where the number of lanes changes, the queue seems to end until all earlier records are
 		// acknowledged. A detour through the lanes would regroup requests that may have been stored.
@@ -124,13 +120,10 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		d.windows.save(previous.window, f.window)
 		senders.Go(func() { d.ackWindow(ctx, f) })
 
-		// Data from before the start may have been sent beyond the windows that are repeated, and far
-		// beyond if they are rejected.
-		isRepeating := !d.sender.repeats.isEmpty() && time.Since(start) < maxRepeatTime
-		mayBeSent := count < 2 || isRepeating
 		d.startParts(ctx, senders, f, slots, job{
 			position: f.records[0].position,
-			resent:   mayBeSent && d.backlog.isResent(f.records[0]),
+			newest:   f.records[len(f.records)-1].written,
+			resent:   d.backlog.isResent(f.records[0]),
 			isRepeat: f.isRepeat,
 			class:    congestion.CatchUp,
 			evidence: d.sender.loadEvidence(f.records[0].tenant),
@@ -201,7 +194,7 @@ func (d *dispatcher) readWindow(previous *window) *window {
 
 		// The gate checks only the position of the first record. Later ones must not pass a limit with it.
 		isLater := rec.barrier != first.barrier || rec.written > limit.written
-		endsWindow := isTooLarge || isFastEnough || isLater
+		endsWindow := isTooLarge || isFastEnough || isLater || d.backlog.isResent(rec) != d.backlog.isResent(first)
 		if rec.tenant != first.tenant {
 			break
 		}

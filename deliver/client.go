@@ -17,6 +17,7 @@ type receiverClient struct {
 	health *health
 	drain  *drainState
 	cfg    *Config
+	sent   *sentMark
 
 	settings atomic.Pointer[Settings]
 	retries  *cell.Cell[struct{}] // set by RetryNow
@@ -119,6 +120,7 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 	ending := congestion.Failed
 	defer func() { c.flow.Release(start, sumPayloads(recs), ending) }()
 
+	c.sent.recordRequest(j.newest)
 	a := c.codec.signal.Post(ctx, recs, try)
 	if a.Unheard && ctx.Err() != nil {
 		return result{}, ctx.Err()

@@ -175,11 +175,34 @@ func (d *dispatcher) serveLanes(ctx context.Context, schedule *laneSchedule, ln 
 // serveLane sends the requests of a lane that are due. After an error the lane stays busy, so that no
 // later record overtakes the failed ones.
 func (d *dispatcher) serveLane(ctx context.Context, schedule *laneSchedule, ln *lane) {
+	if d.cfg.Unordered {
+		d.serveUnordered(ctx, schedule, ln)
+		return
+	}
+
 	for ctx.Err() == nil {
 		err := d.sendBatch(ctx, ln, ln.nextBatch(d.newMergeRule()))
 		if err != nil || schedule.tryRelease(ln) {
 			return
 		}
+	}
+}
+
+// serveUnordered waits for a sender of the lane's tenant, and sends one request. The lane does not wait for it.
+func (d *dispatcher) serveUnordered(ctx context.Context, schedule *laneSchedule, ln *lane) {
+	senders := schedule.findSenders(ln)
+	select {
+	case senders <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+
+	list := ln.nextBatch(d.newMergeRule())
+	if !schedule.tryRelease(ln) {
+		schedule.start(ln)
+	}
+	if d.sendBatch(ctx, ln, list) == nil {
+		<-senders
 	}
 }
 
@@ -189,6 +212,7 @@ func (d *dispatcher) sendBatch(ctx context.Context, ln *lane, list []queuedRecor
 	recs := toRecords(list)
 	j := job{
 		position: list[0].position,
+		newest:   list[len(list)-1].written,
 		resent:   d.backlog.isResent(list[0]),
 		evidence: ln.evidence,
 		ahead:    &lookahead{dispatcher: d, lane: ln, batch: recs},
@@ -221,8 +245,9 @@ func (d *dispatcher) ackRecords(list []queuedRecord) {
 // newMergeRule returns the rule for the next request.
 func (d *dispatcher) newMergeRule() mergeRule {
 	return mergeRule{
-		kinds:   [2]uint8{d.cfg.Merges, cmp.Or(d.cfg.AlsoMerges, d.cfg.Merges)},
-		items:   d.client.maxRequestItems(),
-		written: d.client.gate.loadLimit().written,
+		kinds:    [2]uint8{d.cfg.Merges, cmp.Or(d.cfg.AlsoMerges, d.cfg.Merges)},
+		items:    d.client.maxRequestItems(),
+		written:  d.client.gate.loadLimit().written,
+		isResent: d.backlog.isResent,
 	}
 }

@@ -29,7 +29,6 @@
 //	  delivery        retries it, and looks for evidence that its items are the cause of a failure
 //	  search          finds those items, within a time limit and a budget
 //	  suspectSet      keeps rejected series out of the requests of the others
-//	  repeatSet       decides whether the rejected pieces of a repeated request are lost
 //	receiverClient    makes all requests; has the settings, the gate, the size limit and the backoff
 //	batchCodec        converts between records and pieces
 //	health            the current errors of the receiver and the queue
@@ -46,15 +45,14 @@
 // Delivery is at least once: requests that were in flight when the process was killed are sent
 // again.
 //
-// A repeated sample that is rejected as out of order counts as delivered. A receiver that rejects
-// whole requests must first accept a later repeated sample of the series, because another writer
-// may be ahead.
+// A conflict in a request that may have been sent before is a possible duplicate. Every other rejection
+// is a loss.
 //
 // Invariant: the pieces of a series are sent in order, one request at a time. The exceptions are single
 // probes, and the search of a series with Config.Isolate.
 //
 // Invariant: a piece is dropped only if the receiver has rejected a request with it, or a piece of about
-// its age as too old; by Settings.MaxAge; or by the size limit of the queue.
+// its age as too old, of its target if that matters; by Settings.MaxAge; or by the size limit of the queue.
 //
 // Invariant: a receiver that accepts no data gets one request of each lane after each backoff, and a
 // few probes.

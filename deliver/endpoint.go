@@ -42,6 +42,9 @@ type Config struct {
 	// items at a receiver that does not deduplicate.
 	NoSearch bool
 
+	// Unordered lets a request take any free sender, instead of waiting for that of its lane. It needs NoSearch.
+	Unordered bool
+
 	// Thorough lets searches delay the queue by two minutes, for a queue that has only affected series.
 	Thorough bool
 
@@ -77,7 +80,7 @@ type Config struct {
 	Limiter *congestion.Limiter
 
 	Budget *queue.Budget // caps the disk space together with other endpoints; may be nil
-	Resent bool          // another node may have sent the records before
+	Resent bool          // another node may have sent the records before: see InheritSent
 }
 
 // Settings are the options that may change while an Endpoint runs.
@@ -104,7 +107,6 @@ type Endpoint struct {
 	client  *receiverClient
 	drain   *drainState
 	health  *health
-	repeats *repeatSet
 	history status.Hour
 
 	isSideDamaged bool // set by ExportApart
@@ -124,7 +126,6 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 	e.backlog = newBacklog(&e.cfg, signal)
 
 	codec := &batchCodec{signal: signal, isolate: cfg.Isolate, log: cfg.Log}
-	e.repeats = &repeatSet{codec: codec}
 	e.client = &receiverClient{
 		cfg:     &e.cfg,
 		codec:   codec,
@@ -133,6 +134,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		retries: cell.New(struct{}{}),
 		hurried: cell.New[uint64](0),
 		gate:    newGate(),
+		sent:    &e.backlog.sent,
 		flow:    cmp.Or(cfg.Limiter, &congestion.Limiter{}).NewFlow(),
 	}
 	e.client.configure(s)
@@ -142,7 +144,6 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		client:   e.client,
 		codec:    codec,
 		suspects: &suspectSet{},
-		repeats:  e.repeats,
 		mixed:    loadMixedState(e.cfg.FS, path.Join(e.cfg.Dir(e.cfg.Root), mixedFile)),
 		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt).WithExpiry(cache.Period, nil),
 		logger:   rejectionLogger{log: cfg.Log, items: cfg.Items},
@@ -234,7 +235,7 @@ func (e *Endpoint) Run(ctx context.Context) {
 
 // Close closes the queue. Run must have returned.
 func (e *Endpoint) Close() {
-	e.repeats.expire(0)
+	e.backlog.sent.trim()
 
 	left := e.backlog.queue.Stats()
 	err := e.backlog.queue.Close()

@@ -107,7 +107,8 @@ func (d *dispatcher) skipExpired(ctx context.Context) {
 	}
 
 	latency := d.client.latency()
-	limit, cause := d.findAgeLimit(ctx, first, latency)
+	proof := &targetProof{dispatcher: d, first: first, expiring: map[uint64]bool{}}
+	limit, cause := d.findAgeLimit(ctx, proof, latency)
 	if limit.tooOld == 0 || time.Since(d.skips.endedAt) > skipPause {
 		d.skips.streak = 0
 	}
@@ -118,17 +119,29 @@ func (d *dispatcher) skipExpired(ctx context.Context) {
 
 	margin := limit.findMargin(d.client.latency(), latency, d.skips.streak)
 	d.readUpTo(limit.tooOld - margin)
-	d.discardOlder(limit.tooOld-margin, first.tenant, cause)
+	end := time.Now().Add(margin - limit.tooOld).UnixMilli()
+	if cause.Conflict {
+		oldest, _ := proof.findWitnesses(end)
+		proof.areExpiring(ctx, oldest)
+	}
 
-	d.skips.streak++
+	if proof.isMixed {
+		d.skips.streak = 0 // the next skip would end at the same target
+	} else {
+		d.discardUpTo(end, first.tenant, cause)
+		d.skips.streak++
+	}
+
 	d.cfg.Log.Warn("discarded "+d.cfg.Items+" that have become too old for the receiver",
 		"older_than", limit.tooOld.Round(time.Second), "reason", cause.Text)
 }
 
-// findAgeLimit probes the records from first on, and discards those that are proven too old. cause is the
+// findAgeLimit probes the records, and discards those that are proven too old. cause is the
 // last such response.
-func (d *dispatcher) findAgeLimit(ctx context.Context, first queuedRecord, latency time.Duration) (limit ageLimit, cause Answer) {
-	// The first probes must show that all series are too old, and not only some.
+func (d *dispatcher) findAgeLimit(ctx context.Context, proof *targetProof, latency time.Duration) (limit ageLimit, cause Answer) {
+	first := proof.first
+
+	// A single series may be too old for a reason of its own, so the first probe has several.
 	for witnesses := fewWitnesses; ; witnesses = 1 {
 		rec, isOldest := d.findRecordOfAge(limit.findNextAge(latency), first.tenant)
 		if rec == nil {
@@ -137,12 +150,19 @@ func (d *dispatcher) findAgeLimit(ctx context.Context, first queuedRecord, laten
 
 		age := rec.findAge() // before the request, for both bounds
 		gap := limit.tooOld - limit.accepted
-		a := d.probeAge(ctx, *rec, first.position, witnesses)
+		a := cause
+		if !a.Conflict {
+			a = d.probeAge(ctx, *rec, first.position, witnesses)
+		}
+		if a.Blame == TooOld && a.Conflict {
+			a = proof.probeAll(ctx, *rec, a)
+		}
+
 		switch {
 		case a.Blame == TooOld:
 			limit.tooOld = age
 			cause = a
-			d.discardOlder(limit.tooOld, first.tenant, a)
+			d.discardUpTo(rec.findTime(), first.tenant, a)
 		case isOldest || a.isFailure():
 			return limit, cause
 		default:
@@ -160,10 +180,10 @@ func (d *dispatcher) findAgeLimit(ctx context.Context, first queuedRecord, laten
 	}
 }
 
-// findAge returns the age of the newest item of r.
-func (r queuedRecord) findAge() time.Duration {
-	return time.Since(time.UnixMilli(min(r.MaxTime, r.written)))
-}
+// findTime returns the time of the newest item of r, in Unix ms.
+func (r queuedRecord) findTime() int64 { return min(r.MaxTime, r.written) }
+
+func (r queuedRecord) findAge() time.Duration { return time.Since(time.UnixMilli(r.findTime())) }
 
 // readUpTo extends replay to a timely record that is younger than age, within maxSkipBytes.
 func (d *dispatcher) readUpTo(age time.Duration) {
@@ -201,7 +221,6 @@ func (d *dispatcher) findRecordOfAge(age time.Duration, tenant string) (found *q
 
 // probeAge sends some of the newest pieces of rec alone. It returns "too old" if all get that response.
 func (d *dispatcher) probeAge(ctx context.Context, rec queuedRecord, at position, witnesses int) Answer {
-	suspects := d.sender.suspects
 	p, _ := d.codec.signal.Cut([]queue.Record{rec.Record}) // its own delivery reports the error
 	p = slices.DeleteFunc(p, func(q Piece) bool { return q.Time < rec.MaxTime })
 
@@ -209,7 +228,11 @@ func (d *dispatcher) probeAge(ctx context.Context, rec queuedRecord, at position
 	if len(probes) == 0 {
 		return Answer{Outcome: Failed}
 	}
+	return d.sendWitnesses(ctx, probes, at)
+}
 
+// sendWitnesses sends each piece alone. It returns "too old" if all get that response.
+func (d *dispatcher) sendWitnesses(ctx context.Context, probes []Piece, at position) Answer {
 	j := job{position: at, since: time.Now(), evidence: &evidence{}}
 	responses := make([]Answer, len(probes))
 	runConcurrently(len(probes), func(i int) {
@@ -218,7 +241,7 @@ func (d *dispatcher) probeAge(ctx context.Context, rec queuedRecord, at position
 			r.Answer = Answer{Outcome: Failed}
 		}
 		if r.Outcome == Taken {
-			suspects.addProbe(probes[i], time.Now())
+			d.sender.suspects.addProbe(probes[i], time.Now())
 		}
 		responses[i] = r.Answer
 	})
@@ -227,11 +250,11 @@ func (d *dispatcher) probeAge(ctx context.Context, rec queuedRecord, at position
 	return responses[max(0, other)]
 }
 
-// discardOlder drops the records of a tenant in replay that have at least the given age.
-func (d *dispatcher) discardOlder(age time.Duration, tenant string, cause Answer) {
+// discardUpTo drops the records of a tenant in replay up to a time.
+func (d *dispatcher) discardUpTo(end int64, tenant string, cause Answer) {
 	var expired []queuedRecord
 	expired, d.replay = partition(d.replay, func(rec queuedRecord) bool {
-		return rec.tenant == tenant && rec.findAge() >= age
+		return rec.tenant == tenant && rec.findTime() <= end
 	})
 
 	d.codec.signal.Dropped(toRecords(expired), cause.Code)

@@ -29,6 +29,7 @@ type lane struct {
 	isBusy  bool      // it has a sender
 	alarmAt time.Time // of its first alarm; zero: unknown
 	usedAt  time.Time
+	senders chan struct{} // the semaphore of its tenant
 
 	mu      sync.Mutex
 	waiting []queuedRecord
@@ -77,11 +78,13 @@ type mergeRule struct {
 	kinds   [2]uint8 // records of other kinds are sent alone
 	items   int      // maximum of a request with several records
 	written int64    // later records are held back
+
+	isResent func(queuedRecord) bool // a conflict means a loss for the others, so they are kept apart
 }
 
 // canMerge reports whether p may follow first in a request. A request never spans a barrier.
 func (r mergeRule) canMerge(first, p queuedRecord) bool {
-	isMergeable := slices.Contains(r.kinds[:], first.Kind) && p.Kind == first.Kind
+	isMergeable := slices.Contains(r.kinds[:], first.Kind) && p.Kind == first.Kind && r.isResent(p) == r.isResent(first)
 	return isMergeable && p.barrier == first.barrier && p.written <= r.written
 }
 

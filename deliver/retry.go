@@ -96,9 +96,6 @@ func (d *delivery) sendOnce(ctx context.Context) (done bool, err error) {
 	sent.working = r.working
 	*r = sent
 	d.job.lost = d.job.lost || sent.lost
-	if r.Outcome == Taken {
-		d.repeats.recordAccepted(r.batch, d.job.resent || d.job.lost)
-	}
 
 	mayBeExpired := r.Blame == TooOld && d.job.standing == trusted && d.job.cause == nil
 	if mayBeExpired && d.job.trySkip(d.job.position) && !r.isSettled() {
@@ -116,7 +113,7 @@ func (d *delivery) sendOnce(ctx context.Context) (done bool, err error) {
 // handleFailure is the part of sendOnce for a response that has not settled the batch.
 func (d *delivery) handleFailure(ctx context.Context) (done bool, err error) {
 	a, b := d.result.Answer, d.result.batch
-	isLast := d.streak.add(a)
+	isLast := d.streak.add(a) && time.Since(d.streak.since) >= findRetryTime(*d.client.settings.Load(), a.Tries)
 
 	switch {
 	case a.Outcome == TooLarge && b.countItems() > 1:

@@ -2,6 +2,7 @@ package deliver
 
 import (
 	"context"
+	"time"
 
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -30,6 +31,7 @@ func (e *Endpoint) InheritFailure(n int, a Answer) {
 	}
 	if a.Outcome != Refused {
 		e.backlog.markResent(e.End() + uint64(n))
+		e.backlog.sent.recordRepeat(time.Now().UnixMilli())
 	}
 
 	if a.RetryAfter > 0 {

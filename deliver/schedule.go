@@ -21,8 +21,8 @@ type laneSchedule struct {
 
 	mu      sync.Mutex
 	lanes   map[laneKey]*lane
-	tenants map[string]bool
-	alarms  []laneAlarm // sorted by time
+	tenants map[string]chan struct{} // with a semaphore for Config.Unordered
+	alarms  []laneAlarm              // sorted by time
 	sweptAt time.Time
 }
 
@@ -46,7 +46,7 @@ func newLaneSchedule(sender *batchSender, start func(*lane)) *laneSchedule {
 		start:   start,
 		timer:   time.NewTimer(0),
 		lanes:   map[laneKey]*lane{},
-		tenants: map[string]bool{},
+		tenants: map[string]chan struct{}{},
 		sweptAt: time.Now(),
 	}
 }
@@ -85,7 +85,12 @@ func (s *laneSchedule) add(rec queuedRecord, key laneKey) (maxItems int64) {
 		s.removeIdleLocked(now)
 	}
 
+	if cap(s.tenants[key.tenant]) != rec.countLanes() {
+		s.tenants[key.tenant] = make(chan struct{}, rec.countLanes())
+	}
+
 	ln := s.ensureLaneLocked(key)
+	ln.senders = s.tenants[key.tenant]
 	ln.usedAt = now
 	ln.add(rec)
 	s.checkLocked(ln, now)
@@ -107,9 +112,14 @@ func (s *laneSchedule) ensureLaneLocked(key laneKey) *lane {
 		return ln
 	}
 
-	s.tenants[key.tenant] = true
 	s.lanes[key] = &lane{evidence: s.sender.loadEvidence(key.tenant)}
 	return s.lanes[key]
+}
+
+func (s *laneSchedule) findSenders(ln *lane) chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return ln.senders
 }
 
 func (s *laneSchedule) removeIdleLocked(now time.Time) {
@@ -118,8 +128,8 @@ func (s *laneSchedule) removeIdleLocked(now time.Time) {
 
 	for key, ln := range s.lanes {
 		_, isWaiting := ln.findDue(s.client, 0)
-		if isWaiting || ln.isBusy || now.Sub(ln.usedAt) < idleLaneTime {
-			s.tenants[key.tenant] = true
+		if isWaiting || ln.isBusy || len(ln.senders) > 0 || now.Sub(ln.usedAt) < idleLaneTime {
+			s.tenants[key.tenant] = ln.senders
 			s.sender.evidence.Get(key.tenant) // it must not expire, because all lanes of a tenant share it
 		} else {
 			delete(s.lanes, key)

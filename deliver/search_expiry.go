@@ -17,7 +17,7 @@ func (s *search) trimExpired(r rejection, written int64) rejection {
 		}
 
 		rejected := s.sendParts(r, slices.Collect(slices.Chunk(witnesses, 1)))
-		rejected = slices.DeleteFunc(rejected, func(w rejection) bool { return w.response.Blame != TooOld })
+		rejected = slices.DeleteFunc(rejected, func(w rejection) bool { return w.response.Blame != TooOld || w.response.Conflict })
 		if len(rejected) < len(witnesses) {
 			return r
 		}

@@ -99,7 +99,7 @@ func (s *search) run(root rejection, j job) {
 		root.pieces = rest
 	}
 
-	if s.isLate && j.standing == trusted {
+	if s.isLate && j.standing == trusted && !root.response.Conflict {
 		root = s.trimExpired(root, j.written)
 	}
 
@@ -156,17 +156,11 @@ func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []
 			continue
 		}
 
-		// The receiver had these pieces from an earlier attempt, since it has accepted later ones.
-		mayBeRepeated := r.response.Blame == OutOfOrder && (r.lost || j.lost || j.resent)
-		known, lost := partition(r.pieces, func(q Piece) bool { return mayBeRepeated && search.working[q.Series] })
-		s.codec.dropPieces(known, KnownReason)
-		if mayBeRepeated {
-			s.repeats.add(lost, r.response.Code)
-		} else {
-			s.codec.dropPieces(lost, r.response.Code)
-		}
+		s.codec.dropPieces(r.pieces, r.response.Code)
 
-		if len(lost) > 0 {
+		// A series whose later pieces were accepted is no suspect.
+		isRepeat := func(q Piece) bool { return r.response.Code == DoubledReason && search.working[q.Series] }
+		if _, lost := partition(r.pieces, isRepeat); len(lost) > 0 {
 			invalid.pieces = append(invalid.pieces, lost...)
 			invalid.response = r.response
 		}

@@ -20,7 +20,6 @@ type batchSender struct {
 	client   *receiverClient
 	codec    *batchCodec
 	suspects *suspectSet
-	repeats  *repeatSet
 	evidence *cache.Cache[string, *evidence] // by tenant
 	budget   budget
 	mixed    *mixedState
@@ -30,6 +29,7 @@ type batchSender struct {
 // A job is the context in which a batch, or a part of it, is delivered.
 type job struct {
 	position
+	newest   int64     // the write time of the last record
 	since    time.Time // of the first attempt
 	resent   bool      // the receiver may have stored the batch already, joined with other records
 	lost     bool      // a response was lost for the batch, or for the batch that it is a part of

@@ -19,8 +19,8 @@ func TestBackoffDoubles(t *testing.T) {
 	f(8, Answer{}, 5*time.Second)
 	f(1000, Answer{}, 5*time.Second)
 	f(0, Answer{RetryAfter: time.Minute}, time.Minute)
-	f(1000, Answer{Outcome: Barred}, time.Minute)
-	s.MinBackoff, s.MaxBackoff = 30*time.Second, 5*time.Minute
-	f(1000, Answer{}, 5*time.Minute)
+	f(1000, Answer{Outcome: Barred}, 30*time.Second)
+	s.MinBackoff, s.MaxBackoff = time.Second, 5*time.Minute
+	f(1000, Answer{}, 30*time.Second)
 	f(1000, Answer{Unheard: true}, 30*time.Second)
 }

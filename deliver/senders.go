@@ -114,6 +114,8 @@ func (c *senderControl) runSenders(ctx context.Context) {
 
 		// The receiver may have stored the records of a request that was cancelled or has failed.
 		if list := c.backlog.pending.list(); mayRepeat && len(list) > 0 {
+			sent, _ := c.backlog.sent.read()
+			c.backlog.sent.recordRepeat(sent)
 			c.backlog.markResent(list[len(list)-1].Seq + 1)
 		}
 	}

@@ -62,11 +62,11 @@ const (
 	TooOldReason     = "too_old"    // by Settings.MaxAge
 	UnreadableReason = "unreadable" // the record is damaged, or of another program
 	FullReason       = "log_full"   // a queue has reached its size limit
-	KnownReason      = "known"      // no loss: the receiver already has the items
+	KnownReason      = "known"      // no longer used; see DoubledReason
 )
 
-// DoubledReason is the Answer.Code of a rejection that is no loss, because the receiver has the same
-// scrapes from another node.
+// DoubledReason is the Answer.Code of a conflict that does not count as a loss, because this node or a peer
+// may have sent the samples before.
 const DoubledReason = "doubled"
 
 // An Outcome classifies the result of a request.
@@ -121,7 +121,7 @@ type Answer struct {
 	Broken     bool              // the receiver itself has failed, not a proxy or the network
 	Throttled  bool              // a rate limit or quota has failed the request
 	Limited    uint64            // the Piece.Series to which that rate limit applies; 0: it applies to the tenant
-	Conflict   bool              // a sample is a duplicate or out of order: its series may have another writer
+	Conflict   bool              // the rejection may be due to other samples of the series, as from another writer
 	Partial    bool              // has no effect; see Stored
 	Size       int               // bytes of the request before compression; 0: unknown
 }

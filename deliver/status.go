@@ -31,8 +31,6 @@ type Status struct {
 
 // Status returns the state of the endpoint.
 func (e *Endpoint) Status(t Totals, now time.Time) Status {
-	e.repeats.expire(repeatTimeout) // the next Totals include them
-
 	stats := e.Stats()
 	s := Status{
 		Endpoint: status.Endpoint{

@@ -79,6 +79,7 @@ var rules = map[condition.Code]rule{
 	condition.Code(accounting.Resets):    {SeverityWarning, AboutComponent, runbookDataFails, nil},
 
 	condition.ReceiverRejects: {SeverityLost, AboutDelivery, bySignal, nil},
+	condition.RepeatsRejected: {SeverityNote, AboutComponent, runbookRepeatsRejected, nil},
 	condition.ReceiverFailing: {SeverityDelayed, AboutDelivery, bySignal, codes{condition.ReceiverRejects}},
 	condition.TenantsFailing:  {SeverityDelayed, AboutDelivery, runbookTenantsFail, nil},
 	condition.ItemsFailing:    {SeverityDelayed, AboutDelivery, bySignal, receiverFaults},

@@ -9,6 +9,7 @@ const (
 	runbookDrift            = "runbooks#divvyclusterconfigurationdrift"
 	runbookDuplicated       = "runbooks#several-nodes-send-the-same-series"
 	runbookInputInvalid     = "runbooks#an-input-is-invalid"
+	runbookRepeatsRejected  = "runbooks#repeated-samples-are-rejected"
 	runbookInputLost        = "runbooks#input-was-lost"
 	runbookInputUnreadable  = "runbooks#an-input-cannot-be-read"
 	runbookLoadFailed       = "runbooks#divvyconfigloadfailed"

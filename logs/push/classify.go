@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/limit"
 )
 
 // statusBlocked is Loki's status for a tenant that its operator has blocked. It is a 2xx code so
@@ -41,12 +42,6 @@ const (
 	streamLimited = "stream_limited" // the receiver accepts no more streams
 )
 
-// streamLimitPhrase identifies a 429 response for a tenant with too many streams. Loki stores the
-// lines of existing streams. It drops the lines of new streams, and reports this only if a new
-// stream was last in the request. A retry would delay acceptable lines for the sake of streams that
-// may never fit.
-const streamLimitPhrase = "active stream limit exceeded"
-
 // A verdict is the classification of a response.
 type verdict struct {
 	deliver.Outcome
@@ -65,7 +60,8 @@ func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	case r.Err != nil:
 	case r.Status == statusBlocked, v.Outcome == deliver.Taken && strings.Contains(text, "ingestion blocked"):
 		v.Outcome = deliver.Rejected
-	case r.Status == http.StatusTooManyRequests && strings.Contains(text, streamLimitPhrase):
+	case r.Status == http.StatusTooManyRequests && limit.FindScope(text) == limit.Series:
+		// Loki drops the lines of all new streams, and reports this only if one was last in the request.
 		return verdict{Outcome: deliver.Stored, reason: streamLimited, lost: 1}
 	case r.Status == http.StatusTooManyRequests && !retry429:
 		v.Outcome = deliver.Rejected

@@ -87,8 +87,8 @@ func TestOvertakenBacklogIsLost(t *testing.T) {
 		h.start()
 		time.Sleep(5 * time.Second)
 	})
-	if counted != 5 {
-		t.Errorf("%d samples count as lost, want 5", counted)
+	if counted != 4 {
+		t.Errorf("%d samples count as lost, want the 4 that were in no request before the kill", counted)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/limit"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
@@ -35,7 +36,6 @@ var errorPatterns = []errorPattern{
 	// Errors of the tenant or of the whole receiver.
 	{"too many ha", deliver.Rejected, 0, "Cortex 1.21, Mimir 3, Amazon's service"},
 	{"too-many-ha", deliver.Rejected, 0, "Mimir 3"},
-	{"tenant is above active series limit", deliver.Failed, 0, "Thanos 0.42"}, // it rejects existing series too
 	{"circuitbreaker", deliver.Failed, 0, "OpenObserve 0.93"},
 	{"memorytableoverflow", deliver.Failed, 0, "OpenObserve 0.93"},
 	{"not an ingester", deliver.Failed, 0, "OpenObserve 0.93"},
@@ -55,10 +55,6 @@ var errorPatterns = []errorPattern{
 	{"out-of-order", deliver.Refused, deliver.OutOfOrder, "Mimir 3"},
 
 	// Errors of series.
-	{"series limit", deliver.Refused, deliver.OfSeries, "Cortex 1.21, Mimir 3, Amazon's service"},
-	{"active series", deliver.Refused, deliver.OfSeries, "Mimir 3"},
-	{"max-series", deliver.Refused, deliver.OfSeries, "Mimir 2"},
-	{"max-active-series", deliver.Refused, deliver.OfSeries, "Mimir 3"},
 	{"label", deliver.Refused, deliver.OfSeries, "Prometheus 3.14, Cortex 1.21, Thanos 0.43, Mimir 3"},
 	{"metric name", deliver.Refused, deliver.OfSeries, "Prometheus 3.14, Cortex 1.21"},
 
@@ -73,25 +69,20 @@ var requestErrorTexts = []string{"bad request", "invalid request payload"}
 // examined only if the status is ambiguous. This function holds the whole retry policy.
 func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	o := r.Outcome()
-	text := strings.ToLower(r.Text)
+	isAmbiguous := o == deliver.Refused || r.Status == http.StatusTooManyRequests
 
 	switch {
 	case o == deliver.Barred && q.DropBarred && !r.IsMisdirected():
 		return deliver.Rejected, 0
-	case r.Status == http.StatusTooManyRequests:
-		// Some receivers return 429 at their series limit and still accept samples of existing
-		// series.
-		if p := matchErrorPattern(text); p.Blame == deliver.OfSeries {
-			return classifyRejection(r, kind, p)
-		}
-		if !q.Retry429 {
-			return deliver.Rejected, 0
-		}
+	case isAmbiguous && limit.FindScope(r.Text) == limit.Series:
+		return classifyRejection(r, kind, errorPattern{Outcome: deliver.Refused, Blame: deliver.OfSeries})
+	case r.Status == http.StatusTooManyRequests && !q.Retry429:
+		return deliver.Rejected, 0
 	case o != deliver.Refused:
 	case kind == wire.KindMetadata1:
 		return deliver.Rejected, 0 // metadata is resent periodically
 	default:
-		return classifyRejection(r, kind, matchErrorPattern(text))
+		return classifyRejection(r, kind, matchErrorPattern(r.Text))
 	}
 	return o, 0
 }
@@ -110,19 +101,25 @@ func classifyRejection(r response, kind uint8, p errorPattern) (deliver.Outcome,
 	return p.Outcome, p.Blame
 }
 
-// isConflict reports whether a rejection with the given text and blame suggests a second writer.
+// expiredTexts occur in responses that call a time too old for all series.
+var expiredTexts = []string{"out of bounds", "timestamp too old: ", "its timestamp is too old", "in-past"}
+
+// isConflict reports whether a rejection with the given text and blame may be due to a second writer.
 func isConflict(text string, blame deliver.Blame) bool {
-	if blame != deliver.OfValue {
-		return blame == deliver.OutOfOrder
+	switch blame {
+	case deliver.TooOld:
+		return !slices.ContainsFunc(expiredTexts, func(part string) bool { return strings.Contains(text, part) })
+	case deliver.OfValue:
+		return strings.Contains(matchErrorPattern(text).text, "duplicate")
 	}
-	return strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
+	return blame == deliver.OutOfOrder
 }
 
-// isOutOfOrder reports whether a rejection is about order. The exemplars of a repeated request are out of
-// order too, and take the blame from its samples.
-func isOutOfOrder(text string, blame deliver.Blame) bool {
-	isOfExemplar := strings.Contains(text, "out of order exemplar") && !strings.Contains(text, "duplicate sample")
-	return blame == deliver.OutOfOrder || isOfExemplar
+// mayBeDuplicate reports whether a repeated request gets such a rejection. Its exemplars are out of order too,
+// and take the blame from its samples.
+func mayBeDuplicate(text string, blame deliver.Blame) bool {
+	isOfExemplar := blame == deliver.OfValue && strings.Contains(text, "out of order exemplar")
+	return isOfExemplar || (blame != deliver.TooOld && isConflict(text, blame))
 }
 
 // partialTexts occur in errors after which the receiver has stored the rest of the request. Each was
@@ -169,7 +166,7 @@ var rejectedCount = regexp.MustCompile(`add (\d+) s|(\d+) series were rejected`)
 // of a request. Most responses name only the first.
 func countRejected(sent wire.Counts, r response) (rejected wire.Counts) {
 	total := sent.Samples + sent.Histograms
-	isExemplar := matchErrorPattern(strings.ToLower(r.Text)).text == "exemplar"
+	isExemplar := matchErrorPattern(r.Text).text == "exemplar"
 
 	n := 1
 	match := rejectedCount.FindStringSubmatch(r.Text)
@@ -189,13 +186,10 @@ func countRejected(sent wire.Counts, r response) (rejected wire.Counts) {
 	return rejected
 }
 
-// quotedSeries matches the labels in an error text, which may contain any word. They may be cut off.
-var quotedSeries = regexp.MustCompile(`[\w:]*\{\w+=[^}]*`)
-
 // matchErrorPattern returns the first pattern that text contains. An unknown text is attributed to
 // some of the samples, unless it matches requestErrorTexts.
 func matchErrorPattern(text string) errorPattern {
-	text = quotedSeries.ReplaceAllString(text, "")
+	text = limit.RemoveQuotations(text)
 	for _, p := range errorPatterns {
 		if strings.Contains(text, p.text) {
 			return p

@@ -239,11 +239,15 @@ func (m *metrics) countRetried(c wire.Counts) {
 
 // countFailed counts items that are dropped after a failed delivery.
 func (m *metrics) countFailed(c wire.Counts, reason string) {
+	m.rejected.WithLabelValues(reason).Add(float64(c.Samples + c.Histograms))
+	if reason == deliver.DoubledReason {
+		return
+	}
+
 	m.samplesFailed.Add(float64(c.Samples))
 	m.exemplarsFailed.Add(float64(c.Exemplars))
 	m.histogramsFailed.Add(float64(c.Histograms))
 	m.metadataFailed.Add(float64(c.Metadata))
-	m.rejected.WithLabelValues(reason).Add(float64(c.Samples + c.Histograms))
 }
 
 // countDropped counts items that are dropped without being sent.

@@ -92,8 +92,6 @@ func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 		switch {
 		case err != nil:
 			e.metrics.rejected.WithLabelValues(reason).Add(float64(rec.Items))
-		case reason == deliver.KnownReason:
-			e.metrics.countSent(r.Counts)
 		case reason == deliver.TooOldReason:
 			e.metrics.countDropped(reason, r.Counts)
 		default:

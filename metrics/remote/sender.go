@@ -1,7 +1,9 @@
 package remote
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -10,6 +12,8 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -73,18 +77,16 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	if r.Kind == wire.KindMetadata1 {
 		a.Tries = 3 // metadata is resent periodically
 	}
-	a.Conflict = outcome == deliver.Refused && isConflict(resp.Text, blame)
+	a.Conflict = isConflict(resp.Text, blame)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 
-	// The receiver rejects the samples that it has from an earlier attempt. They are not lost.
-	mayBeRepeated := try.Resent || try.Before > 0 || resp.Repeated || e.IsSoleSuccessor(try)
-	isKnown := mayBeRepeated && isOutOfOrder(resp.Text, blame)
-	if isConflict(resp.Text, blame) && e.RecordConflict(findTimeRange(recs)) {
+	if mayBeDuplicate(resp.Text, blame) && (try.Resent || resp.Repeated || e.MayBeDoubled(findOldest(recs))) {
 		a.Code = deliver.DoubledReason
+		e.noteDuplicates(ctx)
 	}
 
 	var rejected wire.Counts
-	if outcome == deliver.Stored && !isKnown {
+	if outcome == deliver.Stored {
 		rejected = countRejected(r.Counts, resp)
 		e.recordRejected(rejected, a)
 	}
@@ -106,20 +108,25 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	return a
 }
 
-// findTimeRange returns the times of the oldest and the newest sample of recs.
-func findTimeRange(recs []queue.Record) (oldest, newest time.Time) {
-	first, last := recs[0].MinTime, recs[0].MaxTime
-	for _, rec := range recs[1:] {
-		first = min(first, rec.MinTime)
-		last = max(last, rec.MaxTime)
-	}
-	return time.UnixMilli(first), time.UnixMilli(last)
+// findOldest returns the time of the oldest sample of recs.
+func findOldest(recs []queue.Record) time.Time {
+	oldest := slices.MinFunc(recs, func(a, b queue.Record) int { return cmp.Compare(a.MinTime, b.MinTime) })
+	return time.UnixMilli(oldest.MinTime)
+}
+
+// noteDuplicates makes the status list that the receiver has rejected samples which it may already have.
+func (e *endpoint) noteDuplicates(ctx context.Context) {
+	accounting.FromContext(ctx).Conditions().Record(condition.Condition{
+		Code:     condition.RepeatsRejected,
+		Endpoint: e.config.Load().toPlace().Redacted(),
+		Detail:   "the receiver has rejected samples that may have been sent before; they are possibly duplicates",
+	})
 }
 
 // recordRejected counts the rejected part of a request whose rest is stored, and logs it once a minute.
 func (e *endpoint) recordRejected(rejected wire.Counts, a deliver.Answer) {
 	e.metrics.countFailed(rejected, a.Code)
-	if e.rejectionLogged.StoreIfOlder(time.Minute) {
+	if a.Code != deliver.DoubledReason && e.rejectionLogged.StoreIfOlder(time.Minute) {
 		e.Logger().Warn("the receiver rejects samples; they are discarded, the others are stored", "reason", a.Text)
 	}
 }

@@ -329,3 +329,35 @@ func TestATenantWaitsForItsBacklogOnARestartingPeer(t *testing.T) {
 		c.store.check(t, 3, c.rounds, clusterTenants...)
 	})
 }
+
+// Only the first round was in a request before the handover.
+func TestConflictsOfAHandedOverBacklogAreLostUnlessItWasSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+
+		a := c.start("a", vfs.NewMem())
+		b := c.start("b", vfs.NewMem())
+		defer c.stop(b)
+
+		c.store.setFault(everyTenant, failWith(503))
+		for round := range 4 {
+			a.appendRound(round, 1, "")
+			advance(5 * time.Second)
+		}
+		c.stop(a)
+
+		c.store.setFault(everyTenant, func(w http.ResponseWriter, _ request) bool {
+			http.Error(w, "out of order sample", http.StatusBadRequest)
+			return true
+		})
+		advance(time.Minute)
+
+		want := map[string]int64{"http_400": 3, "doubled": 1}
+		got := b.endpoint().metrics.readDropped()
+		maps.DeleteFunc(got, func(_ string, n int64) bool { return n == 0 })
+		if !maps.Equal(got, want) {
+			t.Errorf("the rejected samples are %v; want %v", got, want)
+		}
+	})
+}

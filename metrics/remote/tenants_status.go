@@ -91,7 +91,7 @@ func (c *tenantCounters) countDropped(tenant, reason string, samples int64) {
 	defer c.mu.Unlock()
 
 	n := c.touchLocked(tenant)
-	if reason == deliver.KnownReason || reason == deliver.DoubledReason {
+	if reason == deliver.DoubledReason {
 		n.Sent += samples
 	} else {
 		n.Dropped += samples

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/limit"
 )
 
 // ingest422Retries is the minimum number of retries after status 422 from /ingest, which a server
@@ -17,6 +18,10 @@ const ingest422Retries = 10
 // the profile. Other server errors may be caused by the profile.
 func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries int) {
 	o = r.Outcome()
+	if r.Status/100 == 4 && limit.FindScope(r.Text) == limit.Series {
+		return deliver.Rejected, 0
+	}
+
 	switch r.Status {
 	case http.StatusTooManyRequests:
 		if !e.Retry429 {

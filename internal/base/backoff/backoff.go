@@ -48,3 +48,11 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 
 // AddJitter returns a random delay between half of d and d, so that nodes do not retry together.
 func AddJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+
+// Sum returns the sum of the first delays. It ends after a day, so a huge count causes no overflow.
+func Sum(first, longest time.Duration, count int) (sum time.Duration) {
+	for attempt := 0; attempt < count && sum < 24*time.Hour; attempt++ {
+		sum += Delay(first, longest, attempt)
+	}
+	return sum
+}

@@ -18,6 +18,10 @@ const (
 	// finalCopies is how often the last message of a queue is sent. No reply can replace it, and a
 	// peer that misses it waits for a backlog that is gone.
 	finalCopies = 3
+
+	// maxObservers is the number of peers that learn of a backlog which needs no order. They relay it, or report
+	// it after a crash, and a few suffice for that.
+	maxObservers = 15
 )
 
 // An announcer tracks the messages that were sent to peers.
@@ -32,10 +36,6 @@ type announcer struct {
 	asked     time.Time       // the latest query to silent members
 	successor string          // peer that has received records since the last message
 	oldest    time.Time       // write time of the oldest of these records
-
-	pacer      pacer
-	wasUrgent  bool      // the latest broadcast was for a queue that was not settled
-	spreadHead time.Time // no peer knows an older head
 }
 
 func (a *announcer) addReply(to string, query bool) {
@@ -62,11 +62,13 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 		Stalled:  stalled,
 		Query:    l.PeerTimeout > 0 && now.Sub(t.started) < startupWait, // the zero Policy needs no heads
 		Reached:  l.lastSuccess(),
+		Quick:    l.Latest.toQuick(),
 		Probe:    l.findProbeResult(now),
 		Started:  t.started,
 		IsNew:    t.isNew,
 
 		ClusterStarted: t.clusterStarted,
+		KnowsDeputies:  l.Window > 0 && t.self != "",
 	}
 
 	// A healthy queue has a young head most of the time. Announcing it would cost messages without an outage.
@@ -130,6 +132,9 @@ func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 	m.Reached = time.Time{}
 	m.Query = false
 	m.Stopped = true
+
+	// The peers need time to choose another deputy.
+	m.Bound = t.spread.Bound
 
 	// No later message can announce the remaining records, so behindAfter does not apply.
 	if !l.Head.IsZero() {

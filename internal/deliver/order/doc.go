@@ -15,9 +15,9 @@
 // healthy receiver. A Tracker holds one node's state for one queue. It reads no clock and does no
 // I/O: Update returns a Plan for the caller to carry out.
 //
-// Announcements are limited in large clusters. Each goes to 15 observers. The other peers get a head
-// in turn, or at once while a change of ownership concerns it. An overloaded cluster announces heads
-// later unless the receiver fails.
+// Announcements are limited in large clusters: a queue without order informs only a few peers, and
+// one with order only its deputies (deputy.go). An overloaded cluster announces heads later
+// unless the receiver fails.
 //
 // Invariant: the queue with the oldest head waits for no other, so there is no deadlock.
 //
@@ -31,6 +31,8 @@
 //
 // The bypass of a living peer is a trial, because some receivers accept the empty probes during an
 // outage. The wait begins again if the node's own data fails, and when the peer is active again.
+//
+// A node whose requests fail or are slow, unlike those of a waiting peer, hands its backlog to that peer.
 //
 // A waiting node sends an empty request every four seconds to learn whether the receiver is
 // reachable. Barriers make the nodes send in step, so a restart adds 40 rounds of one request each

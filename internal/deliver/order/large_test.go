@@ -2,6 +2,7 @@ package order
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -11,7 +12,7 @@ import (
 func newLateQueue(p Policy) Local {
 	l := Local{Policy: p, Head: at(10), Items: 1}
 	for i := range 99 {
-		l.Peers = append(l.Peers, fmt.Sprintf("n%02d", i))
+		l.Peers = append(l.Peers, fmt.Sprintf("p%02d", i))
 	}
 	return l
 }
@@ -23,11 +24,11 @@ func TestAnUnorderedBacklogIsAnnouncedToFewPeers(t *testing.T) {
 		t.Errorf("%d peers get the backlog", len(got))
 	}
 
-	tracker.Receive("n50", Message{Query: true, Sent: at(21)}, at(21))
+	tracker.Receive("p50", Message{Query: true, Sent: at(21)}, at(21))
 	tracker.Update(l, at(21))
 
 	got := tracker.Update(Local{Peers: l.Peers}, at(22)).SendTo
-	if len(got) != maxObservers+1 || !slices.Contains(got, "n50") {
+	if len(got) != maxObservers+1 || !slices.Contains(got, "p50") {
 		t.Errorf("the end goes to %v; want all that know of the backlog", got)
 	}
 }
@@ -49,70 +50,95 @@ func TestAnOverloadedClusterAnnouncesOnlyRealBacklogs(t *testing.T) {
 	f(true, Contact{Failed: at(11)}, 13, 99)
 }
 
-func TestASettledBacklogReachesDistantPeersInTurn(t *testing.T) {
-	tracker := NewTracker("a", epoch)
-	l := newLateQueue(policy)
-	l.IsSettled = true
-	distant := NewTracker("n98", epoch)
-	distantState := Local{Policy: policy, Peers: append([]string{"a"}, l.Peers[:98]...)}
+// A largeCluster is 100 trackers whose messages arrive at once.
+type largeCluster struct {
+	trackers map[string]*Tracker
+	queues   map[string]*Local
+	plans    map[string]Plan
+	second   float64
+	messages int
+}
 
-	var recipients []string
-	for second := 20.0; second < 220; second++ {
-		plan := tracker.Update(l, at(second))
-		recipients = append(recipients, plan.SendTo...)
-		if slices.Contains(plan.SendTo, "n98") {
-			distant.Receive("a", plan.Message, at(second))
-		}
-
-		head := distant.Update(distantState, at(second)).Head
-		if second > 62 && !head.Equal(l.Head) {
-			t.Fatalf("at %v s the last peer knows the head %v", second, head)
-		}
-		if silent := distant.ListSilent(at(second)); len(silent) > 0 {
-			t.Fatalf("at %v s the last peer misses %v", second, silent)
-		}
+// newLargeCluster returns a cluster at second 20, in which the head of p00 is the oldest.
+func newLargeCluster() *largeCluster {
+	c := &largeCluster{trackers: map[string]*Tracker{}, queues: map[string]*Local{}, plans: map[string]Plan{}}
+	names := append(newLateQueue(policy).Peers, "p99")
+	for i, name := range names {
+		c.trackers[name] = NewTracker(name, epoch)
+		c.queues[name] = &Local{Policy: policy, UsesDeputies: true, Peers: slices.Delete(slices.Clone(names), i, i+1)}
 	}
-	if len(recipients) > 5*200 {
-		t.Errorf("%d messages in 200 s; want at most 5 a second", len(recipients))
-	}
+	c.run(7)
 
-	distantState.Peers = l.Peers[:98]
-	distant.Update(distantState, at(230))
-	if len(distant.ListSilent(at(230))) != 1 {
-		t.Error("the backlog is not reported 10 s after a crash")
+	c.second = 20
+	for i, name := range names {
+		c.queues[name].Head = at(10 + float64(i)/100)
+		c.queues[name].HeldBack = i > 0
+	}
+	return c
+}
+
+func (c *largeCluster) run(seconds int) {
+	c.messages = 0
+	for range seconds {
+		c.second++
+		for _, name := range slices.Sorted(maps.Keys(c.queues)) {
+			l := c.queues[name]
+			l.ProbeOK = at(c.second)
+
+			plan := c.trackers[name].Update(*l, at(c.second))
+			c.plans[name] = plan
+			c.messages += len(plan.SendTo)
+			for _, to := range plan.SendTo {
+				c.trackers[to].Receive(name, plan.Message, at(c.second))
+			}
+		}
 	}
 }
 
-func TestAllPeersGetAHeadThatTheyMayWaitFor(t *testing.T) {
-	tracker := NewTracker("a", epoch)
-	l := newLateQueue(policy)
-	f := func(event string, second float64, want int) {
-		t.Helper()
-		if got := tracker.Update(l, at(second)).SendTo; len(got) != want {
-			t.Errorf("%s: %d peers get the head; want %d", event, len(got), want)
+func (c *largeCluster) checkAllWaitFor(t *testing.T, oldest string) {
+	t.Helper()
+	for name, l := range c.queues {
+		if p := c.plans[name]; name > oldest && !l.Head.IsZero() && p.WaitsFor != oldest {
+			t.Fatalf("%s waits for %q; want %s", name, p.WaitsFor, oldest)
 		}
 	}
+}
 
-	l.IsSettled = true
-	f("an outage", 20, maxObservers)
+func TestDeputiesOrderALargeClusterWithFewMessages(t *testing.T) {
+	c := newLargeCluster()
+	c.run(20)
+	c.checkAllWaitFor(t, "p00")
+	if c.messages > 2*100*20 {
+		t.Errorf("%d messages in 20 s; want at most two a second for each node", c.messages)
+	}
 
-	l.IsSettled = false
-	f("a change", 21, 99-maxObservers)
-	f("the next heartbeat", 25, 99)
+	c.queues["p00"].Head = time.Time{}
+	c.run(2)
+	c.checkAllWaitFor(t, "p01")
+}
 
-	l.IsSettled = true
-	l.Head = at(20)
-	f("the last barrier is passed", 3000, 99)
-	f("the next heartbeat", 3005, maxObservers)
+func TestDeputiesWithoutDataBypassAnInactiveNode(t *testing.T) {
+	c := newLargeCluster()
+	c.run(3)
+	for _, name := range c.plans["p00"].Message.Deputies {
+		c.queues[name].Head = time.Time{}
+	}
+	for _, l := range c.queues {
+		l.PeerTimeout = 10 * time.Second
+	}
 
-	l.Head = l.Head.Add(policy.Window / 10)
-	f("much progress", 3006, 99)
+	c.run(6)
+	c.checkAllWaitFor(t, "p00")
+	c.run(6)
+	c.checkAllWaitFor(t, "p01")
+}
 
-	l.Head = time.Time{}
-	f("the end", 3007, maxObservers)
-	f("a second later", 3008, 5)
+func TestAnOlderVersionGetsAllHeadsOfALargeCluster(t *testing.T) {
+	c := newLargeCluster()
+	c.trackers["p00"].Receive("p50", Message{Sent: at(20)}, at(20))
+	c.run(1)
 
-	l.IsSettled = false
-	f("another change", 3009, 99-maxObservers-5)
-	f("afterwards", 3010, 0)
+	if got := c.plans["p00"].SendTo; len(got) != deputyCount+1 || !slices.Contains(got, "p50") {
+		t.Errorf("the head goes to %v; want the deputies and p50", got)
+	}
 }

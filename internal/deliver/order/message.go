@@ -2,6 +2,7 @@ package order
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -28,6 +29,10 @@ type Message struct {
 	// Reached is the time of the latest contact with the receiver, if that was successful.
 	Reached time.Time
 
+	// Quick is the start of the latest request with data, unless that has failed or was slow. It is long ago
+	// if there was none.
+	Quick time.Time
+
 	Active time.Time // see Local.Active
 	Failed time.Time // of the latest failed request, if Failing is set
 
@@ -42,6 +47,11 @@ type Message struct {
 	// time of the oldest of them. The peer's own message about them may still be in flight.
 	Successor     string
 	SuccessorHead time.Time
+
+	KnowsDeputies bool                // the sender follows bounds, and can be a deputy
+	Deputies      [deputyCount]string // the only nodes that keep hearing of the backlog; none: all do
+	Bound         time.Time           // the oldest head that the sender knows as a deputy
+	BoundBy       string              // its node
 }
 
 // The encoding is protobuf, so readers skip unknown fields. Version 0.2.0 reads and writes
@@ -67,6 +77,11 @@ const (
 	fieldIsNew
 	fieldClusterStarted
 	fieldStopped
+	fieldQuick
+	fieldKnowsDeputies
+	fieldDeputy
+	fieldBound
+	fieldBoundBy
 )
 
 // Encode returns the bytes of m.
@@ -103,6 +118,7 @@ func (m Message) Encode() (b []byte) {
 	putNumber(fieldFailing, int64(protowire.EncodeBool(m.Failing)))
 
 	putTime(fieldReached, m.Reached)
+	putTime(fieldQuick, m.Quick)
 	putText(fieldSuccessor, m.Successor)
 	putTime(fieldSuccessorHead, m.SuccessorHead)
 	putNumber(fieldProbe, int64(m.Probe))
@@ -112,6 +128,13 @@ func (m Message) Encode() (b []byte) {
 	putTime(fieldClusterStarted, m.ClusterStarted)
 	putNumber(fieldIsNew, int64(protowire.EncodeBool(m.IsNew)))
 	putNumber(fieldStopped, int64(protowire.EncodeBool(m.Stopped)))
+
+	putNumber(fieldKnowsDeputies, int64(protowire.EncodeBool(m.KnowsDeputies)))
+	putTime(fieldBound, m.Bound)
+	putText(fieldBoundBy, m.BoundBy)
+	for _, name := range m.Deputies {
+		putText(fieldDeputy, name)
+	}
 	return b
 }
 
@@ -152,6 +175,12 @@ func (m *Message) setText(field protowire.Number, s string) {
 		m.WaitsFor = s
 	case fieldSuccessor:
 		m.Successor = s
+	case fieldBoundBy:
+		m.BoundBy = s
+	case fieldDeputy:
+		if free := slices.Index(m.Deputies[:], ""); free >= 0 {
+			m.Deputies[free] = s
+		}
 	}
 }
 
@@ -177,6 +206,12 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 		m.Query = true
 	case fieldFailing:
 		m.Failing = true
+	case fieldKnowsDeputies:
+		m.KnowsDeputies = true
+	case fieldBound:
+		m.Bound = time.UnixMilli(n)
+	case fieldQuick:
+		m.Quick = time.UnixMilli(n)
 	case fieldReached:
 		m.Reached = time.UnixMilli(n)
 	case fieldSuccessorHead:

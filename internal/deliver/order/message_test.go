@@ -13,6 +13,7 @@ import (
 
 // fullMessage has a different value in every field.
 var fullMessage = Message{
+	Quick: time.UnixMilli(7), KnowsDeputies: true, Deputies: [...]string{"x", "y", "z"}, Bound: time.UnixMilli(8), BoundBy: "w",
 	Queue: "remote", Head: time.UnixMilli(1001), Sent: time.UnixMicro(2_000_002), Oldest: time.UnixMilli(3003),
 	Items: 4, Bytes: 5 << 40, WaitsFor: "b", Stalled: true, Query: true, Failing: true, Probe: ProbeRejected,
 	Reached: time.UnixMilli(6006), Successor: "c", SuccessorHead: time.UnixMilli(7007),

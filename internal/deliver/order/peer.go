@@ -14,8 +14,7 @@ const contactTTL = 2 * probeInterval
 type peer struct {
 	Message
 	lastSeen time.Time
-	listed   time.Time // when it was last a member whose next message was not due yet
-	restored bool      // the message was received by an earlier process
+	restored bool // the message was received by an earlier process
 
 	moved     time.Time // when its head last changed
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
@@ -59,11 +58,8 @@ func (p *peer) recordMessage(m Message, self string, now time.Time) {
 // isSilent reports whether p has stopped sending the messages of a queue that is behind.
 func (p *peer) isSilent(now time.Time) bool {
 	// The limit exceeds one heartbeat, so that a late message does not make the peer dead.
-	return p.restored || now.Sub(p.lastAlive()) >= 2*heartbeat
+	return p.restored || now.Sub(p.lastSeen) >= 2*heartbeat
 }
-
-// lastAlive returns the latest sign of life of p.
-func (p *peer) lastAlive() time.Time { return latest(p.lastSeen, p.listed) }
 
 // isObsolete reports whether the state of p can be forgotten.
 func (p *peer) isObsolete(now time.Time) bool {
@@ -97,7 +93,7 @@ func (p *peer) countIdleTime(l Local, reviewed, now time.Time) {
 // may never return it is no longer than the period of data that it could save.
 func (p *peer) findTimeout(l Local, now time.Time) time.Duration {
 	if p.isDead(now) {
-		return min(l.PeerTimeout, p.lastAlive().Sub(p.Head))
+		return min(l.PeerTimeout, p.lastSeen.Sub(p.Head))
 	}
 	return l.PeerTimeout
 }

@@ -6,28 +6,48 @@ import (
 	"time"
 )
 
-// maxObservers is the number of peers that get every broadcast at once. They relay a backlog, or report it
-// after a crash, and a few suffice for that.
-const maxObservers = 15
+// selectListeners returns the part of the audience that needs a broadcast of m. It includes the peers that know
+// of the backlog, since they would take silence for a crash.
+func (t *Tracker) selectListeners(audience []string, m Message, l Local) (listeners []string) {
+	observers := len(audience) // the next nodes by name
+	switch {
+	case m.Query:
+	case l.Window == 0:
+		observers = maxObservers
+	case m.hasDeputies() && m.Stalled:
+		observers = relayCandidates
+	case m.hasDeputies(), l.UsesDeputies && !m.isNotable():
+		observers = 0
+	}
 
-// isObserver reports whether the node at an index of the audience is among the next ones by name.
-func (t *Tracker) isObserver(audience []string, index int) bool {
 	first, _ := slices.BinarySearch(audience, t.self)
-	distance := (index - first + len(audience)) % len(audience)
-	return distance < maxObservers
+	for i, name := range audience {
+		distance := (i - first + len(audience)) % len(audience)
+		if distance < observers || t.informed[name] || (m.hasDeputies() && t.keepsBacklog(name, m)) {
+			listeners = append(listeners, name)
+		}
+	}
+	return listeners
+}
+
+// keepsBacklog reports whether a peer records the backlog in m. An older version always does.
+func (t *Tracker) keepsBacklog(name string, m Message) bool {
+	knowsDeputies, hasWritten := t.knowsDeputies[name]
+	return !m.hasDeputies() || m.hasDeputy(name) || (hasWritten && !knowsDeputies)
 }
 
 // recordRecipients updates informed.
 func (t *Tracker) recordRecipients(m Message, recipients []string) {
+	if !m.isNotable() { // the end of a backlog goes to all of them
+		t.informed = nil
+		return
+	}
+
 	if t.informed == nil {
 		t.informed = map[string]bool{}
 	}
 	for _, name := range recipients {
-		t.informed[name] = true
-	}
-
-	if !m.isNotable() { // the others have got the end, or have left
-		maps.DeleteFunc(t.informed, func(name string, _ bool) bool { return !slices.Contains(t.pacer.line, name) })
+		t.informed[name] = t.keepsBacklog(name, m)
 	}
 }
 
@@ -44,84 +64,32 @@ func (t *Tracker) listAudience(l Local, now time.Time) []string {
 	return slices.Compact(all)
 }
 
-// isUrgent reports whether any peer may soon have to wait for the head in m, or may be waiting for an earlier one.
-func (t *Tracker) isUrgent(m Message, l Local) bool {
-	if m.Query || m.Successor != "" {
-		return true
-	}
-
-	hasJumped := m.Head.Before(t.last.Head) || m.Head.Sub(t.spreadHead) > l.Window/12
-	return !l.IsSettled || t.wasUrgent || (hasJumped && !m.Head.IsZero())
-}
-
-// planBroadcast returns the nodes that get m without having asked for it.
-func (t *Tracker) planBroadcast(m Message, l Local, now time.Time) map[string]bool {
-	if t.last.Head.IsZero() {
-		t.spreadHead = m.Head
-	}
-
-	isUrgent := t.isUrgent(m, l)
-	isDue := t.isBroadcastDue(m, l.Policy)
-	if isDue {
-		t.last = m
-		t.wasUrgent = !l.IsSettled && !m.Head.IsZero()
-	}
-	if isDue && isUrgent {
-		t.spreadHead = m.Head
-	}
-
-	recipients := map[string]bool{}
-	audience := t.listAudience(l, now)
-	hasNews := m.isNotable() || m.Query
-	for i, name := range audience {
-		_, isNotified := slices.BinarySearch(t.notified, name)
-		isWaiting := t.peers[name] != nil && t.peers[name].mayBeWaitingFor(t.self)
-
-		switch {
-		case !isDue && (isNotified || !hasNews):
-		case isWaiting, t.isObserver(audience, i):
-			recipients[name] = true
-		case t.needsMessage(name, m):
-			t.pacer.enqueue(name, now)
-		}
-	}
-	t.notified = audience
-
-	for _, name := range t.takePaced(m, isUrgent, now) {
-		recipients[name] = true
-	}
-	return recipients
-}
-
-// takePaced returns the distant peers that get m instead of an earlier broadcast.
-func (t *Tracker) takePaced(m Message, isUrgent bool, now time.Time) []string {
-	t.pacer.line = slices.DeleteFunc(t.pacer.line, func(name string) bool { return !t.needsMessage(name, m) })
-
-	switch {
-	case isUrgent:
-		return t.pacer.takeAll()
-	case m.isNotable():
-		return t.pacer.takeDue(now, paceInterval)
-	}
-	return t.pacer.takeDue(now, endInterval)
-}
-
-// needsMessage reports whether a distant peer needs m. One that knows of a backlog would take silence for a crash.
-func (t *Tracker) needsMessage(name string, m Message) bool {
-	return !m.Head.IsZero() || m.Query || m.Successor != "" || t.informed[name]
-}
-
 // listRecipients returns the nodes that need m.
 func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
-	recipients := t.planBroadcast(m, l, now)
+	everyone := t.listAudience(l, now)
+	audience := t.selectListeners(everyone, m, l)
+
+	broadcast := t.isBroadcastDue(m, l.Policy)
+	if broadcast {
+		t.last = m
+	}
 	t.wasBehind = t.wasBehind || m.isNotable()
+
+	recipients := map[string]bool{}
+	hasNews := m.isNotable() || m.Query
+	for _, name := range audience {
+		_, notified := slices.BinarySearch(t.notified, name)
+		if broadcast || (!notified && hasNews) {
+			recipients[name] = true
+		}
+	}
 
 	for name, query := range t.replies {
 		// A queue that is behind sends heartbeats anyway, and its replies would cause replies.
 		// It only corrects a peer that waits for it without need.
 		p := t.peers[name]
 		waitsNeedlessly := p != nil && p.isWaitingFor(t.self) && !m.Head.Before(p.Head)
-		if query || !m.isNotable() || waitsNeedlessly {
+		if query || !m.isNotable() || waitsNeedlessly || (name == m.WaitsFor && m.hasDeputies()) {
 			recipients[name] = true
 		}
 	}
@@ -137,12 +105,18 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 	}
 
 	isReminderDue := now.Sub(t.reminded) >= reminderInterval
-	if m.WaitsFor != "" && (recipients[m.WaitsFor] || isReminderDue) {
+	if t.hasHead(m.WaitsFor) && (recipients[m.WaitsFor] || isReminderDue) {
 		recipients[m.WaitsFor] = true
 		t.reminded = now
 	}
 
+	t.notified = audience
 	t.replies = nil
+
+	if t.isBoundDue(m, l.Policy) {
+		t.spread = m
+		return everyone
+	}
 	return slices.Sorted(maps.Keys(recipients))
 }
 
@@ -158,12 +132,12 @@ func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
 		return last.isNotable()
 	case !last.isNotable(), isHeartbeatDue, m.Successor != "":
 		return true
-	case m.Stalled != last.Stalled, hasFailureChanged:
+	case m.Stalled != last.Stalled, hasFailureChanged, m.Deputies != last.Deputies:
 		return true
 	case m.Head.Before(last.Head), m.Head.IsZero() != last.Head.IsZero():
 		// With the last head, peers could overtake older records, or wait for records that are gone.
 		return true
-	case m.Head.Equal(last.Head):
+	case m.Head.Equal(last.Head), m.hasDeputies() && elapsed < progressInterval:
 		return false
 	case !p.Strict:
 		// Peers may be a quarter of the window ahead. An update after a third of that keeps them sending.

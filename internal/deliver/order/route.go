@@ -86,7 +86,7 @@ func (p *peer) reachesReceiver(l Local, stalledSince, now time.Time) bool {
 func (t *Tracker) planProbe(plan *Plan, l Local, peers peerSummary, stalled bool, now time.Time) {
 	// A peer times out only while this node reaches the receiver, and a waiting queue sends no
 	// data to show it.
-	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
+	waits := t.hasHead(plan.WaitsFor) && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
 	mayRelay := stalled && peers.known
 	needsContact := mayRelay || peers.stalled || waits
 

@@ -65,8 +65,10 @@ type Local struct {
 	MayRelay     bool
 	Relaying     bool
 	IsCutOff     bool // the records wait in other queues, none of which gets a response
-	IsSettled    bool // no change of ownership concerns the records; see Barriers.IsSettled
 	IsOverloaded bool // the cluster is large and short of CPU time
+	HasGuests    bool // some records are of another node
+	UsesDeputies bool // see MaxDirectPeers; all peers must have the queue
+	Latest       Response
 	Contact
 
 	// Active is when the receiver last accepted a request of the queue that has the head. While
@@ -98,6 +100,7 @@ type Plan struct {
 	Probe bool     // send an empty request to the receiver
 	Retry bool     // end the backoff, because the receiver is reachable
 	Relay []string // peers to send through, the best first; none: send directly
+	Yield []string // peers to hand the present backlog to, the best first
 	Busy  bool     // the next Update should follow soon
 }
 
@@ -134,6 +137,7 @@ type Tracker struct {
 
 	losses
 	announcer
+	deputyState
 }
 
 type successorHead struct{ head, expires time.Time }
@@ -148,6 +152,7 @@ func NewTracker(self string, now time.Time) *Tracker {
 		reviewed:       now,
 		peers:          map[string]*peer{},
 		successors:     map[string]successorHead{},
+		deputyState:    deputyState{knowsDeputies: map[string]bool{}},
 	}
 }
 
@@ -174,6 +179,8 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 		return
 	}
 
+	m = t.omitDelegated(from, m, now)
+
 	// Queries in quick succession get one reply, or two new nodes would never stop replying.
 	query := m.Query && (!p.Query || now.Sub(p.lastSeen) >= time.Second)
 	if query || m.Stalled || m.isWaitingFor(t.self) {
@@ -196,49 +203,57 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 
 // Update returns the plan for the state of the local queue.
 func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
-	// The head of a queue that relays changes without any progress towards the receiver.
+	// The head of a queue that relays or yields changes without any progress towards the receiver.
 	hasMoved := l.Head.IsZero() || !l.Head.Equal(t.head)
-	isDelivering := hasMoved && !l.Relaying
+	lacksRoute := l.Latest.IsFailure && l.ProbeFailures > 0
+	isDelivering := hasMoved && !l.Relaying && !lacksRoute
 	if (isDelivering || l.HeldBack) && !l.IsCutOff {
 		t.advanced = now
 	}
 	t.head = l.Head
 	stalled := l.MayRelay && (l.Relaying || now.Sub(t.advanced) >= l.allowForOverload(stalledAfter))
 
-	t.recordMembers(l.Peers, now)
 	maps.DeleteFunc(t.successors, func(_ string, h successorHead) bool { return now.After(h.expires) })
 	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.isObsolete(now) })
+	t.forgetFormerPeers(l.Peers)
 	plan.Lost = t.takeNewLosses()
 
+	var bound time.Time
+	var boundBy string
 	if l.Window > 0 {
 		plan.Listening = t.isListening(l, now)
 
 		// The review comes first, so that a peer which times out now no longer limits this plan.
 		plan.Bypassed = t.reviewPeers(l, now)
-		plan.Head, plan.WaitsFor = t.findOldestHead(l)
+		plan.Head, boundBy = t.findOldestHead()
+		plan.WaitsFor = t.findAwaited(l, now)
+		if t.isDeputy() {
+			bound = plan.Head
+		}
+
+		t.applyBounds(&plan, l, now)
+		plan.Yield = t.planYield(l, now)
 	}
 	t.planRoute(&plan, l, stalled, now)
 
 	plan.Message = t.composeMessage(l, plan.WaitsFor, stalled, now)
+	if !bound.IsZero() {
+		plan.Message.Bound = bound
+		plan.Message.BoundBy = boundBy
+	}
+	if plan.Message.isNotable() {
+		plan.Message.Deputies = t.chooseDeputies(l)
+	}
+
 	plan.SendTo = t.listRecipients(plan.Message, l, now)
 	t.askSilentMembers(&plan, l, now)
 	t.recordRecipients(plan.Message, plan.SendTo)
 
 	isOrdered := l.Strict && l.Window > 0
 	isCatchingUp := !plan.Message.Head.IsZero() && !stalled
-	hasMovingHead := isCatchingUp || len(t.successors) > 0
+	hasMovingHead := isCatchingUp || len(t.successors) > 0 || !bound.Equal(t.spread.Bound)
 	plan.Busy = plan.Listening || (isOrdered && hasMovingHead)
 	return plan
-}
-
-// recordMembers takes membership as a sign of life for as long as a pacer may delay a peer's next message.
-func (t *Tracker) recordMembers(members []string, now time.Time) {
-	round := computeRound(len(members))
-	for _, name := range members {
-		if p := t.peers[name]; p != nil && !p.Stopped && now.Sub(p.lastSeen) < round {
-			p.listed = now
-		}
-	}
 }
 
 // isListening reports whether a backlog from before the start must wait for the peers' heads.
@@ -261,7 +276,12 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 
 // reviewPeers applies the rule for waiting to each peer. It returns a peer that has just timed out.
 func (t *Tracker) reviewPeers(l Local, now time.Time) (bypassed string) {
-	_, awaited := t.findOldestHead(l)
+	awaited := t.findAwaited(l, now)
+	if p := t.peers[awaited]; p != nil && l.Head.IsZero() && !p.Failed.IsZero() {
+		// A deputy without data of its own sees an outage by the failures of the next queue.
+		l.Failed = p.lastSeen.Add(p.Failed.Sub(p.Sent))
+	}
+
 	for name, p := range t.peers {
 		if name == awaited {
 			p.awaited = now
@@ -284,10 +304,28 @@ func (t *Tracker) reviewPeers(l Local, now time.Time) (bypassed string) {
 	return bypassed
 }
 
-// findOldestHead returns the oldest head of the peers that are not bypassed, and its peer if that
-// holds back the queue.
-func (t *Tracker) findOldestHead(l Local) (head time.Time, waitsFor string) {
-	first := ""
+// hasHead reports whether this node knows the head of a peer from that peer itself.
+func (t *Tracker) hasHead(name string) bool {
+	return name != "" && t.peers[name] != nil && !t.peers[name].Head.IsZero()
+}
+
+// findAwaited returns the peer with the oldest head if that holds back this queue, or one whose deputy this is.
+func (t *Tracker) findAwaited(l Local, now time.Time) string {
+	_, first := t.findOldestHead()
+	if first == "" || (l.HeldBack && t.peers[first].Head.Before(l.Head)) {
+		return first
+	}
+
+	for _, p := range t.peers {
+		if p.isWaitingFor(first) && p.hasDeputy(t.self) && !p.isSilent(now) && l.Head.IsZero() {
+			return first
+		}
+	}
+	return ""
+}
+
+// findOldestHead returns the oldest head that is not bypassed, and the peer with the oldest one of its own.
+func (t *Tracker) findOldestHead() (head time.Time, first string) {
 	for name, p := range t.peers {
 		if p.Head.IsZero() || !p.bypassed.IsZero() {
 			continue
@@ -297,14 +335,11 @@ func (t *Tracker) findOldestHead(l Local) (head time.Time, waitsFor string) {
 			head = p.Head
 		}
 	}
-	if !head.IsZero() && l.HeldBack && head.Before(l.Head) {
-		waitsFor = first
-	}
 
 	for _, h := range t.successors {
 		if head.IsZero() || h.head.Before(head) {
 			head = h.head
 		}
 	}
-	return head, waitsFor
+	return head, first
 }

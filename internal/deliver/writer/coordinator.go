@@ -207,6 +207,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		MayRelay: c.queue.role == mainRole,
 	}
 	l.IsOverloaded = qs.cfg.Cluster.IsOverloaded != nil && qs.cfg.Cluster.IsOverloaded()
+	l.UsesDeputies = len(l.Peers) > order.MaxDirectPeers && c.queue.role == mainRole
 	if l.PeerTimeout > 0 {
 		l.PeerTimeout = cmp.Or(qs.cfg.Cluster.OrderTimeout, l.PeerTimeout)
 	}
@@ -224,6 +225,11 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		}
 
 		heads = append(heads, head)
+		l.HasGuests = l.HasGuests || (r.role == guestRole && !head.IsZero())
+		if latest := r.progress.latest.Load(); latest != nil && latest.Start.After(l.Latest.Start) {
+			l.Latest = *latest
+		}
+
 		l.Items += stats.Items
 		l.Bytes += stats.Bytes
 		if isOlderHead(head, l.Head) && !qs.isOnlyBatching(r, head) {
@@ -241,7 +247,6 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 	}
 
 	l.HeldBack = l.HeldBack && !l.Relaying
-	l.IsSettled = !inherited && !l.Relaying && qs.stamper.isSettled(cmp.Or(l.Head, time.Now()))
 	return l, heads
 }
 
@@ -285,6 +290,16 @@ func (c *coordinator) updatePlan() {
 	if c.queue.role == mainRole && c.set.cfg.Cluster.Call != nil {
 		c.set.route.setSuccessors(plan.Relay)
 	}
+	if len(plan.Yield) > 0 && c.set.cfg.Cluster.Call != nil {
+		notifyWaiter(c.set.route.relayWanted)
+	}
+}
+
+// listHelpers returns Plan.Yield.
+func (c *coordinator) listHelpers() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.plan.Yield
 }
 
 // limitUpdates clears plan.Busy for a tenant whose head does not move. There may be a thousand of

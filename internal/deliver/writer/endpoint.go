@@ -38,7 +38,6 @@ type Endpoint struct {
 	client atomic.Pointer[httpsend.Client]
 	sets   []*queueSet // the first one, and that of Protocol.Tenants
 
-	created   time.Time
 	isRunning atomic.Bool // its Set has started it, and it has not closed all queues
 }
 
@@ -69,7 +68,6 @@ type sharedState struct {
 func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
 	e := &Endpoint{sharedState: sharedState{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}}
 	e.log = e.cfg.Log
-	e.created = time.Now()
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
 	e.settings.Store(&s)
 	quota.disk.SetLimit(s.Place.MaxBytes)
@@ -132,12 +130,6 @@ func (e *Endpoint) Client() *httpsend.Client { return e.client.Load() }
 
 // Main returns the delivery of the main queue.
 func (e *Endpoint) Main() *deliver.Endpoint { return e.sets[0].main.Endpoint }
-
-// IsSoleSuccessor reports whether an earlier process has queued the request, and no peer can have overtaken it.
-func (e *Endpoint) IsSoleSuccessor(try deliver.Try) bool {
-	isInherited := try.Written > 0 && try.Written < e.created.UnixMilli()
-	return isInherited && (e.cfg.Cluster == nil || len(e.cfg.Cluster.Peers()) == 0)
-}
 
 // Configure replaces the settings. The queues stay open, and their records go to the new URL.
 func (e *Endpoint) Configure(s Settings) {

@@ -48,6 +48,9 @@ type fleet struct {
 	peerLists    atomic.Int64  // calls of Cluster.Peers; each plan makes one
 	afterCall    func()        // may be nil
 
+	// trouble returns a further delay and the response of a request with data. It may be nil.
+	trouble func(node string) (time.Duration, deliver.Answer)
+
 	mu       sync.Mutex
 	nodes    map[string]*node
 	fault    func(node, url, tenant string) deliver.Answer // nil: none
@@ -312,6 +315,13 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 	delay := 20*time.Millisecond + time.Duration(f.slowness.Load())
 	if url == "http://hangs" {
 		delay = time.Hour
+	}
+	if f.trouble != nil && len(recs) > 0 {
+		wait, a := f.trouble(s.node.name)
+		if a.Outcome != deliver.Taken {
+			return a
+		}
+		delay += wait
 	}
 	if f.hangs.Load() {
 		backoff.Sleep(ctx, 30*time.Second)

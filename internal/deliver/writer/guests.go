@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -229,6 +230,10 @@ func (qs *queueSet) storeGuestRecords(ctx context.Context, h header, recs []queu
 		if err := own.waitReady(ctx); err != nil {
 			return err
 		}
+	}
+
+	if h.Batch == 1 && len(recs) > 0 {
+		r.InheritSent(cmp.Or(h.Tried, recs[len(recs)-1].Written))
 	}
 	if err := r.appendRecords(recs, true); err != nil {
 		return err

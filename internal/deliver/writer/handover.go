@@ -236,6 +236,7 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 		Tenant:      qs.qualify(h.tenant),
 		Stream:      (prefix + rand.Text())[:streamIDLength],
 		Origin:      qs.cfg.Cluster.Self,
+		Tried:       max(1, r.SentUpTo()),
 	}}
 	if r.role == guestRole {
 		s.Origin = r.label

@@ -31,9 +31,8 @@ type overlap struct {
 // An overlapLog tells doubled scrapes from the samples of a second writer. A planned change doubles no
 // scrape, so an overlap shows as a View that changes the past. The zero value is ready to use.
 type overlapLog struct {
-	view      owner.View
-	overlaps  []overlap
-	conflicts accounting.Episode // that no overlap explains
+	view     owner.View
+	overlaps []overlap
 }
 
 // setView records the overlaps that a new View reveals to the node self.
@@ -102,28 +101,17 @@ func (l *overlapLog) endOverlaps(peer string, now time.Time) {
 	}
 }
 
-// recordConflict implements Endpoint.RecordConflict. An overlap does not explain conflicts that began before it.
-func (l *overlapLog) recordConflict(oldest, newest, now time.Time) (isDoubled bool) {
-	for _, o := range l.overlaps {
-		contains := func(t time.Time) bool { return !t.Before(o.from) && t.Before(o.until) }
-		hasSecondWriter := l.conflicts.IsRecent(now) && l.conflicts.Since.Before(o.from)
-		isDuring := contains(oldest) || contains(newest)
-		if isDuring && !hasSecondWriter {
-			return true
-		}
-	}
-
-	l.conflicts.Add(1, now)
-	return false
+// contains reports whether t is in an overlap.
+func (l *overlapLog) contains(t time.Time) bool {
+	return slices.ContainsFunc(l.overlaps, func(o overlap) bool { return !t.Before(o.from) && t.Before(o.until) })
 }
 
-// RecordConflict records that the receiver has rejected a request as duplicate or out of order, given the
-// times of its samples. It reports whether the likely cause is a peer that has made the same scrapes.
-func (e *Endpoint) RecordConflict(oldest, newest time.Time) (isDoubled bool) {
+// MayBeDoubled reports whether a peer may have made and sent this node's scrapes of the time t.
+func (e *Endpoint) MayBeDoubled(t time.Time) bool {
 	s := &e.sets[0].stamper
 	s.followView()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.overlaps.recordConflict(oldest, newest, time.Now())
+	return s.overlaps.contains(t)
 }

@@ -19,9 +19,9 @@ func TestOnlyConflictsOfAnOverlapAreDoubledScrapes(t *testing.T) {
 		l = overlapLog{}
 		set(1, peers...)
 	}
-	f := func(sample, now int, want bool) {
+	f := func(sample int, want bool) {
 		t.Helper()
-		if got := l.recordConflict(at(sample), at(sample), at(now)); got != want {
+		if got := l.contains(at(sample)); got != want {
 			t.Errorf("a sample of second %d: doubled is %t", sample, got)
 		}
 	}
@@ -29,34 +29,28 @@ func TestOnlyConflictsOfAnOverlapAreDoubledScrapes(t *testing.T) {
 	// A long split, and a backlog from before, during and after it.
 	reset(alive)
 	set(1003, ended)
-	f(1005, 1005, true)
-	f(1200, 1200, false)
+	f(1005, true)
+	f(1200, false)
 	set(2000, alive)
-	f(900, 2001, false)
-	f(1500, 2002, true)
-	f(2020, 2020, false)
+	f(900, false)
+	f(1500, true)
+	f(2020, false)
 
 	// A crash and a restart.
 	reset(alive)
 	set(1003, ended)
 	set(1010, ended, owner.Member{Name: "b", From: at(1015)})
-	f(1000, 1011, true)
-	f(1030, 1030, false)
-
-	// A second writer precedes the crash.
-	reset(alive)
-	f(990, 990, false)
-	set(1003, ended)
-	f(1005, 1005, false)
+	f(1000, true)
+	f(1030, false)
 
 	// A planned departure.
 	reset(alive)
 	set(995, ended)
 	set(1001, ended)
-	f(1002, 1002, false)
+	f(1002, false)
 
 	// Two nodes have started apart.
 	reset()
 	set(100, alive)
-	f(50, 101, true)
+	f(50, true)
 }

@@ -164,6 +164,8 @@ func (f itemFacts) shouldQuarantine() bool {
 	switch {
 	case a.Outcome == deliver.Barred:
 		return f.hasOldLogin
+	case a.Limited != 0 && !f.isSearched:
+		return !f.isStrict
 	case a.Throttled:
 		mayExceedBurst := f.items == 1 && a.Size > largeItem
 		return mayExceedBurst && a.Tries == 0 && f.retries >= throttledRetries

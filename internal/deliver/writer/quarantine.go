@@ -134,7 +134,7 @@ func (qs *queueSet) postQuarantined(ctx context.Context, recs []queue.Record, tr
 			return a // it is halved
 		case a.Broken, a.Tries > 0:
 			qs.quarantine.failedAt.Store(time.Now())
-		case mayExceedBurst, a.Outcome == deliver.TooLarge && !isDivisible:
+		case a.Limited != 0, mayExceedBurst, a.Outcome == deliver.TooLarge && !isDivisible:
 		case !isRetried(a), a.Unheard:
 			return a
 		default:
@@ -183,11 +183,8 @@ func (qs *queueSet) computeRotationDelay(age time.Duration, bytes int) time.Dura
 	return lanes * (round/time.Duration(records) + time.Duration(bytes)*time.Second/rotationSpeed)
 }
 
-// sumBackoffs returns the time that some retries take, up to QuarantineRetention.
-func (qs *queueSet) sumBackoffs(retries int) (sum time.Duration) {
+// sumBackoffs returns the time that some retries take.
+func (qs *queueSet) sumBackoffs(retries int) time.Duration {
 	s := qs.settings.Load().Delivery
-	for retry := 0; retry < retries && sum < QuarantineRetention; retry++ {
-		sum += backoff.Delay(s.MinBackoff, s.MaxBackoff, retry)
-	}
-	return sum
+	return backoff.Sum(s.MinBackoff, s.MaxBackoff, retries)
 }

@@ -2,9 +2,11 @@ package writer
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/deliver/order"
 )
 
 const (
@@ -35,10 +37,38 @@ func (qs *queueSet) runRelay(ctx context.Context) {
 	}
 }
 
+// yieldBacklogs hands the queues that hold back peers to one of these, once.
+func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
+	var queues []*queueRunner
+	var helpers []string
+	for _, r := range qs.listRunnersOf(mainRole, tenantRole) {
+		if peers := r.coordinator.listHelpers(); len(peers) > 0 {
+			helpers = peers
+			queues = append(queues, r.coordinator.listQueues()...)
+		}
+	}
+	if len(queues) == 0 {
+		return nil
+	}
+	if slices.Contains(queues, qs.main) { // the queues of tenants have older records of its series
+		queues = qs.listRunnersOf(mainRole, guestRole, tenantRole)
+	}
+
+	h := newHandover(qs)
+	defer h.resumeQueues()
+	if err := h.exportAll(ctx, queues, helpers); err != nil || h.items == 0 {
+		return err
+	}
+
+	qs.log.Warn("requests fail or are slow; handed "+qs.cfg.Items+" to a peer that waits for them", "node", h.successor)
+	backoff.Sleep(ctx, order.YieldPause)
+	return nil
+}
+
 // relayRecords hands all records to peers until relaying is no longer needed or fails.
 func (qs *queueSet) relayRecords(ctx context.Context) error {
 	if len(qs.route.loadSuccessors()) == 0 {
-		return nil
+		return qs.yieldBacklogs(ctx)
 	}
 
 	qs.route.setRelay(true, "")

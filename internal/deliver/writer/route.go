@@ -20,6 +20,7 @@ type route struct {
 	mu              sync.Mutex
 	contact         order.Contact
 	accepted        acceptedRequest
+	repeatDebt      int       // see repeatCost
 	unanswered      time.Time // start of the latest request of a side queue that got no response
 	probing         bool
 	quietUntil      time.Time // the end of the latest Retry-After, which also applies to probes
@@ -45,6 +46,7 @@ func (r *route) recordResult(a deliver.Answer, start time.Time) {
 	isAccepted := a.Outcome == deliver.Taken || a.Outcome == deliver.Stored
 	if isAccepted && !start.Before(r.accepted.start) {
 		r.accepted = acceptedRequest{start: start, latency: time.Since(start)}
+		r.repeatDebt = max(r.repeatDebt-1, 0)
 	}
 
 	switch a.Outcome {

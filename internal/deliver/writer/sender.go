@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -31,7 +32,7 @@ func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.
 	if isShared {
 		a = s.postUnlessHanging(ctx, recs, try)
 	} else {
-		a = s.Signal.Post(ctx, recs, try)
+		a = s.postOrRepeat(ctx, recs, try)
 	}
 	if ctx.Err() != nil {
 		return a
@@ -84,7 +85,7 @@ func (s queueSender) postUnlessHanging(ctx context.Context, recs []queue.Record,
 		cancel(errHanging)
 	})
 
-	a := s.Signal.Post(ctx, recs, try)
+	a := s.postOrRepeat(ctx, recs, try)
 	cancel(nil)
 	if !timer.Stop() {
 		<-watched
@@ -154,6 +155,7 @@ func (s queueSender) recordResponse(a deliver.Answer, start time.Time, isOfEndpo
 	failed := s.queue.progress.recordResult(a)
 	if !failed || isOfEndpoint || !s.isShared() {
 		s.queue.progress.recordActivity(a)
+		s.queue.progress.latest.Store(&order.Response{Start: start, Latency: time.Since(start), IsFailure: failed})
 	}
 
 	switch {

@@ -75,9 +75,11 @@ func clearReceiverError(s *deliver.Status) {
 // addStatus adds the awaited peer and the backlogs of silent peers to s.
 func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 	c.mu.Lock()
-
 	defer c.mu.Unlock()
-	s.WaitsFor = c.plan.WaitsFor
+
+	if !c.head.IsZero() { // a deputy also waits on behalf of others
+		s.WaitsFor = c.plan.WaitsFor
+	}
 	s.Stranded = convertBacklogs(c.tracker.ListSilent(now), now)
 	s.Lost = convertBacklogs(c.tracker.ListLost(now), now)
 }

@@ -20,8 +20,9 @@ type queueProgress struct {
 	failed  atomictime.Time // latest failure
 	suspect atomic.Bool     // that failure may be due to the content of the request
 
-	active    atomictime.Time // see order.Local.Active
-	throttled atomic.Bool     // the latest response was a rate limit
+	active    atomictime.Time                // see order.Local.Active
+	throttled atomic.Bool                    // the latest response was a rate limit
+	latest    atomic.Pointer[order.Response] // nil: none
 
 	accepted atomictime.Time // the latest accepted request
 	trials   atomic.Int32    // requests that were quarantined since

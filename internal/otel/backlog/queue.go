@@ -80,6 +80,7 @@ func (q *signalQueue) buildProtocol() writer.Protocol {
 			Merges:    uint8(q.signal),
 			Wait:      record.RemainingWait,
 			NoSearch:  true,
+			Unordered: q.signal != wire.Metrics,
 		},
 		SkipsDrain: q.isQuarantine(),
 		Isolates:   true,

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/limit"
 	"github.com/divvy-collector/divvy/internal/otel/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
@@ -37,6 +38,7 @@ const MaxBarredAge = 10 * time.Minute
 // After an internal error each is sent alone, so that package writer can quarantine the cause.
 func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer {
 	e, _ := record.Decode(recs[0])
+	r = narrowLimit(r)
 	a := r.Answer
 
 	isJoined := len(recs) > 1
@@ -48,7 +50,7 @@ func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer
 		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
 	case isJoined && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
-		isJoined && a.Broken:
+		isJoined && (a.Broken || a.Limited != 0):
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
@@ -56,6 +58,23 @@ func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer
 		a.Outcome = deliver.Rejected
 	}
 	return a
+}
+
+// narrowLimit keeps a limit on some series or streams from pausing all requests, as a rate limit does.
+func narrowLimit(r Reply) Reply {
+	if !r.Throttled {
+		return r
+	}
+
+	switch limit.FindScope(r.Text) {
+	case limit.StreamRate:
+		r.Limited = 1 // a request is not divided into streams, so any number stands for it
+	case limit.Series:
+		r.Answer = deliver.Answer{Outcome: deliver.Rejected, Code: r.Code, Text: r.Text, Failure: r.Failure}
+		r.Stored = StoredValid
+		r.Rejected = 1 // a lower bound, since the response names one series
+	}
+	return r
 }
 
 // mayRepeatParts reports whether the records of a rejected request are sent again one by one. OTLP

@@ -30,6 +30,7 @@ const (
 // Codes of delivery.
 const (
 	ReceiverRejects Code = "receiver-rejects"
+	RepeatsRejected Code = "repeats-rejected"
 	ReceiverFailing Code = "receiver-failing"
 	TenantsFailing  Code = "tenants-failing"
 	ItemsFailing    Code = "items-failing"

@@ -47,7 +47,8 @@ func (c incident) String() string {
 func TestFailureDelaysOtherDataByTenSecondsAtMost(t *testing.T) {
 	for i, c := range listIncidents() {
 		// The step is a prime, so that the rows of a quick run vary in every column.
-		isQuick := c.failing <= 3000 && i%7 == 0
+		isSmall := c.failing <= 100 && (!c.signal.isSearched || c.fault.kind == lostRequest)
+		isQuick := isSmall || (c.failing <= 3000 && i%7 == 0)
 		if !long.Pick(isQuick, true) {
 			continue
 		}
@@ -55,6 +56,32 @@ func TestFailureDelaysOtherDataByTenSecondsAtMost(t *testing.T) {
 		t.Run(c.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { c.check(t) })
 		})
+	}
+}
+
+// explainAbsence returns why a signal has no fault of a kind, or "".
+func explainAbsence(s signal, kind faultKind) string {
+	isLog := s.name == lines.name || s.name == records.name
+	switch {
+	case kind == seriesRate && !isLog:
+		return "only Loki limits the rate of a stream"
+	case kind == seriesLimit && s.name == spans.name:
+		return "spans have no series"
+	case kind == failingTenant && s.name == profileSignal.name:
+		return "an endpoint of pyroscope.write has one tenant"
+	}
+	return ""
+}
+
+func TestTableHasEachKindOfFaultForEachSignal(t *testing.T) {
+	rows := listIncidents()
+	for _, s := range signals {
+		for _, kind := range faultKinds {
+			hasRow := slices.ContainsFunc(rows, func(c incident) bool { return c.signal.name == s.name && c.fault.kind == kind })
+			if reason := explainAbsence(s, kind); hasRow == (reason != "") {
+				t.Errorf("%s, %s: row %t, reason %q; want one of them", s.name, kind, hasRow, reason)
+			}
+		}
 	}
 }
 
@@ -96,27 +123,40 @@ func listIncidents() (list []incident) {
 	add(lines, streamRate, []int{1, 10}, growth, existing)
 	add(lines, invalidStream, few, growth, churn)
 	add(lines, internalError, few, growth, churn, existing)
-	for _, s := range []signal{spans, points, profileSignal} {
+	add(lines, tooOld, few, existing)
+	for _, s := range []signal{spans, records, points, profileSignal} {
 		add(s, internalError, few, existing)
 		add(s, unknownText, few, existing)
+		add(s, tooOld, few, existing)
+	}
+
+	add(samples2, internalError, few, existing)
+	add(records, streamLimit, few, growth, existing)
+	add(records, streamRate, few, existing)
+	add(points, activeSeries, few, growth, existing)
+	add(profileSignal, activeSeries, few, growth, existing)
+	for _, s := range signals {
+		add(s, oneHang, few, existing)
 	}
 
 	for _, f := range tenantFaults {
+		f.kind = failingTenant
 		add(samples1, f, []int{1, 3000, 100_000}, tenant)
 		add(lines, f, []int{1, 3000, 100_000}, tenant)
-		add(spans, f, some, tenant)
-		add(points, f, some, tenant)
+		for _, s := range []signal{samples2, spans, records, points} {
+			add(s, f, some, tenant)
+		}
 	}
 	return list
 }
 
-// check plays the incident, and asserts the age of the healthy items, their completeness and the number
-// of requests.
+// check plays the incident, and asserts the age of the healthy items, their completeness, the number
+// of requests and the reported losses.
 func (c incident) check(t *testing.T) {
 	r := newReceiver(c.fault, c.latency, c.signal.isStrict)
 	write := c.signal.start(t, r)
 
-	var healthy []item
+	var all, healthy []item
 	batches := 0
 	for round := range healthyRounds + incidentRounds {
 		if round == healthyRounds {
@@ -128,6 +168,7 @@ func (c incident) check(t *testing.T) {
 			for _, scrape := range c.scrape(round, target) {
 				write(scrape)
 				batches += c.signal.countRequests(len(scrape))
+				all = append(all, scrape...)
 				healthy = append(healthy, slices.DeleteFunc(scrape, item.isFailing)...)
 			}
 			time.Sleep(interval / healthyTargets)
@@ -145,6 +186,14 @@ func (c incident) check(t *testing.T) {
 	if missing > 0 || age > usualAge+maxDelay || requests > maxRequests {
 		t.Errorf("%d of %d healthy items are missing, the others were up to %s old; %d requests, want at most %d",
 			missing, len(healthy), age, requests, maxRequests)
+	}
+
+	lost := 0
+	if c.fault.kind.isLoss() {
+		lost, _ = r.measure(all)
+	}
+	if n := r.countReported(); n > lost || n < min(lost, 1) {
+		t.Errorf("%d items are lost, and %d are reported; want a lower bound that is not 0", lost, n)
 	}
 }
 

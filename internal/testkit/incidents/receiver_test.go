@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/testkit/memnet"
@@ -54,9 +55,27 @@ func findItems(tenant string, body []byte) (list []item) {
 	return list
 }
 
+// A faultKind is a column of the table.
+type faultKind string
+
+const (
+	invalidItems  faultKind = "invalid items"
+	oldItems      faultKind = "old items"
+	seriesLimit   faultKind = "series limit"
+	seriesRate    faultKind = "rate limit of a series"
+	failingItems  faultKind = "failing items"
+	failingTenant faultKind = "failing tenant"
+	lostRequest   faultKind = "lost request"
+)
+
+var faultKinds = []faultKind{invalidItems, oldItems, seriesLimit, seriesRate, failingItems, failingTenant, lostRequest}
+
+func (k faultKind) isLoss() bool { return k == invalidItems || k == oldItems || k == seriesLimit }
+
 // A fault is the response to a request with failing items.
 type fault struct {
 	name       string
+	kind       faultKind
 	reply      receivers.Reply // "{series}" in its text stands for the last failing item
 	storesRest bool
 	isFinal    bool // the sender has no reason for further requests
@@ -74,7 +93,9 @@ func rejectAs(kind receivers.Kind, cause receivers.Cause, s signal) fault {
 	}
 
 	isAtomic := kind.Name == receivers.Prometheus.Name && s.version == 1
+	kinds := map[receivers.Cause]faultKind{receivers.BadLabel: invalidItems, receivers.SeriesLimit: seriesLimit}
 	return fault{
+		kind:       cmp.Or(kinds[cause], oldItems),
 		name:       kind.Name + "/" + string(cause),
 		reply:      findReply(cause),
 		storesRest: !isAtomic,
@@ -84,15 +105,25 @@ func rejectAs(kind receivers.Kind, cause receivers.Cause, s signal) fault {
 }
 
 var (
-	unknownText   = fault{name: "unknown text", reply: receivers.Reply{Status: 400, Text: "no"}}
-	internalError = fault{name: "500", reply: receivers.Reply{Status: 500, Text: "panic"}}
-	invalidStream = fault{name: "invalid stream", reply: receivers.Reply{Status: 400, Text: "couldn't parse labels: 1:2"}}
+	unknownText   = fault{name: "unknown text", kind: invalidItems, reply: receivers.Reply{Status: 400, Text: "no"}}
+	internalError = fault{name: "500", kind: failingItems, reply: receivers.Reply{Status: 500, Text: "panic"}}
+	invalidStream = fault{name: "invalid stream", kind: invalidItems, reply: receivers.Reply{Status: 400, Text: "couldn't parse labels: 1:2"}}
 
-	streamLimit = fault{name: "stream limit", storesRest: true, isFinal: true, reply: receivers.Reply{
+	oneHang = fault{name: "one hang", kind: lostRequest, hangs: true, reply: receivers.Reply{Status: 504}}
+
+	tooOld = fault{name: "too old", kind: oldItems, storesRest: true, isFinal: true, reply: receivers.Reply{
+		Status: 400,
+		Text:   "entry for stream '{series}' has timestamp too old",
+	}}
+	activeSeries = fault{name: "active series", kind: seriesLimit, storesRest: true, isFinal: true, reply: receivers.Reply{
+		Status: 429,
+		Text:   "Maximum active series limit exceeded (5000/5000)",
+	}}
+	streamLimit = fault{name: "stream limit", kind: seriesLimit, storesRest: true, isFinal: true, reply: receivers.Reply{
 		Status: 429,
 		Text:   "maximum active stream limit exceeded when trying to create stream {series}",
 	}}
-	streamRate = fault{name: "stream rate", storesRest: true, reply: receivers.Reply{
+	streamRate = fault{name: "stream rate", kind: seriesRate, storesRest: true, reply: receivers.Reply{
 		Status: 429,
 		Text:   "Per stream rate limit exceeded (limit: 3MB/sec) while attempting to ingest for stream '{series}' totaling 1MB",
 	}}
@@ -111,6 +142,7 @@ type receiver struct {
 	fault    fault
 	latency  time.Duration
 	isStrict bool
+	status   func() deliver.Status // of the writer
 
 	mu        sync.Mutex
 	isFailing func(item) bool
@@ -185,6 +217,9 @@ func (r *receiver) store(items []item) receivers.Reply {
 	}
 
 	reply.Text = strings.ReplaceAll(reply.Text, "{series}", named.toLabels("name").String())
+	if !reply.OK() && r.fault.kind == lostRequest {
+		r.isFailing = func(item) bool { return false }
+	}
 	if !reply.OK() && !r.fault.storesRest {
 		return reply
 	}
@@ -216,6 +251,14 @@ func (r *receiver) measure(items []item) (missing int, age time.Duration) {
 		age = max(age, at.Sub(time.UnixMilli(i.time)))
 	}
 	return missing, age
+}
+
+// countReported returns the number of items that the writer reports as lost.
+func (r *receiver) countReported() (sum int) {
+	for _, n := range r.status().Dropped {
+		sum += int(n)
+	}
+	return sum
 }
 
 func (r *receiver) countRequests() int {

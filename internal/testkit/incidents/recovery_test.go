@@ -30,10 +30,10 @@ func writeFor(write func([]item), d, step time.Duration, series map[string]int) 
 }
 
 func TestOutageBeyondTheWindowLosesOnlyExpiredSamples(t *testing.T) {
-	f := func(kind receivers.Kind, series int, step, window, outage, latency time.Duration) {
-		t.Run(fmt.Sprint(kind.Name, "/", series, "/", window, "/", latency), func(t *testing.T) {
+	f := func(kind fault, series int, step, window, outage, latency time.Duration) {
+		t.Run(fmt.Sprint(kind.name, "/", series, "/", window, "/", latency), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newReceiver(rejectAs(kind, receivers.OutOfBounds, samples1), latency, true)
+				r := newReceiver(kind, latency, true)
 				write := samples1.start(t, r)
 				targets := map[string]int{"a": series / 2, "b": series / 2}
 
@@ -68,7 +68,8 @@ func TestOutageBeyondTheWindowLosesOnlyExpiredSamples(t *testing.T) {
 		})
 	}
 
-	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+	outOfBounds := func(kind receivers.Kind) fault { return rejectAs(kind, receivers.OutOfBounds, samples1) }
+	for _, kind := range []fault{outOfBounds(receivers.Prometheus), outOfBounds(receivers.Mimir), beyondWindow[0]} {
 		for _, latency := range []time.Duration{50 * time.Millisecond, 500 * time.Millisecond} {
 			f(kind, 100, 200*time.Millisecond, 2*time.Minute, 160*time.Second, latency) // records expire during each probe
 			f(kind, 800, 2*time.Second, 30*time.Second, 75*time.Second, latency)

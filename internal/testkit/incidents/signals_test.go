@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 	"go.opentelemetry.io/collector/client"
+	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
@@ -49,6 +50,7 @@ var (
 	samples1 = newSampleSignal(1, remote.Message1, decodeSamples1)
 	samples2 = newSampleSignal(2, remote.Message2, decodeSamples2)
 	spans    = newOTLPSignal(wire.Traces, encodeSpans)
+	records  = newOTLPSignal(wire.Logs, encodeRecords)
 	points   = newOTLPSignal(wire.Metrics, encodePoints)
 
 	lines = signal{
@@ -65,6 +67,8 @@ var (
 		countRequests: func(items int) int { return items },
 	}
 )
+
+var signals = []signal{samples1, samples2, lines, spans, records, points, profileSignal}
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -93,6 +97,7 @@ func newSampleSignal(version int, message string, decode func(string, []byte) []
 		w, err := remote.New(remote.Config{Endpoints: []remote.Endpoint{endpoint}, Dir: "data", FS: vfs.NewMem(), Dial: r.serve(t, decode)})
 		check(t, err)
 		runUntilEnd(t, w.Run)
+		r.status = func() deliver.Status { return w.Status()[0] }
 
 		return func(items []item) {
 			b := telemetry.Batch{Key: xxhash.Sum64String(items[0].target), Epoch: w.Epoch()}
@@ -149,6 +154,7 @@ func startLines(t *testing.T, r *receiver) func([]item) {
 	w, err := logpush.New(logpush.Config{Endpoints: []logpush.Endpoint{endpoint}, Dir: "data", FS: vfs.NewMem(), Dial: r.serve(t, decode)})
 	check(t, err)
 	runUntilEnd(t, w.Run)
+	r.status = func() deliver.Status { return w.Status()[0] }
 
 	streams := map[item]*logs.Stream{}
 	return func(items []item) {
@@ -167,6 +173,7 @@ func startProfiles(t *testing.T, r *receiver) func([]item) {
 	w, err := profilepush.New(profilepush.Config{Endpoints: []profilepush.Endpoint{endpoint}, Dir: "data", FS: vfs.NewMem(), Dial: r.serve(t, findItems)})
 	check(t, err)
 	runUntilEnd(t, w.Run)
+	r.status = func() deliver.Status { return w.Status()[0] }
 
 	return func(items []item) {
 		for _, i := range items {
@@ -183,6 +190,7 @@ func newOTLPSignal(kind wire.Signal, encode func([]item) ([]byte, error)) signal
 	start := func(t *testing.T, r *receiver) func([]item) {
 		settings := backlog.Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Headers: []string{"tenant"}}
 		set := backlog.NewSet(backlog.Config{URL: receiverURL, Dir: "data", FS: vfs.NewMem(), Post: r.postOTLP}, settings)
+		r.status = func() deliver.Status { return set.Status(time.Now()) }
 		runUntilEnd(t, func(ctx context.Context) error {
 			set.Run(ctx, func() {}, func() {})
 			return nil
@@ -219,7 +227,7 @@ func (r *receiver) postOTLP(ctx context.Context, request wire.Request) backlog.R
 	tenant := strings.Join(client.FromContext(ctx).Metadata.Get("tenant"), "")
 	response := r.write(ctx, findItems(tenant, request.Body))
 
-	reply := deliver.Reply{Status: response.Status, RetryAfter: response.RetryAfter, Err: ctx.Err()}
+	reply := deliver.Reply{Status: response.Status, Text: response.Text, RetryAfter: response.RetryAfter, Err: ctx.Err()}
 	outcome := reply.Outcome()
 	if outcome == deliver.Refused {
 		outcome = deliver.Rejected
@@ -234,6 +242,15 @@ func encodeSpans(items []item) ([]byte, error) {
 		list.AppendEmpty().SetName(i.String())
 	}
 	return new(ptrace.ProtoMarshaler).MarshalTraces(data)
+}
+
+func encodeRecords(items []item) ([]byte, error) {
+	data := plog.NewLogs()
+	list := data.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
+	for _, i := range items {
+		list.AppendEmpty().Body().SetStr(i.String())
+	}
+	return new(plog.ProtoMarshaler).MarshalLogs(data)
 }
 
 func encodePoints(items []item) ([]byte, error) {

@@ -23,6 +23,7 @@ type DeliveryConfig struct {
 	// RetryAfter returns the wait that a response with 429 asks of a host. It may be nil.
 	RetryAfter func(host string) time.Duration
 
+	Deputies   bool // the writers behave as in a large cluster
 	NoBarriers bool // the writers ignore order.Barriers; for control experiments
 }
 

@@ -22,7 +22,7 @@ type deliveryRun struct {
 
 const deliveryHosts = 6
 
-// newDeliveryRun returns a settled cluster of three or four nodes. edit may be nil.
+// newDeliveryRun returns a settled cluster of three or four nodes, or nine with deputies. edit may be nil.
 // With SIM_SEED and -v it prints a trace.
 func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 	r := &deliveryRun{random: rand.New(rand.NewPCG(seed, 27))}
@@ -37,7 +37,11 @@ func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 		r.trace = func(text string) { fmt.Println(r.formatTime(r.now), text) }
 	}
 	r.Delivery = r.Deliver(cfg)
-	r.StartSettled(3 + r.random.IntN(2))
+	if cfg.Deputies {
+		r.StartSettled(9)
+	} else {
+		r.StartSettled(3 + r.random.IntN(2))
+	}
 	r.Run(10 * time.Second)
 	r.runUpTo(r.random, 80*time.Second) // the barriers of the start may or may not have ended
 	return r
@@ -145,6 +149,15 @@ func TestChangesDuringAnOutageLoseNoSample(t *testing.T) {
 		r.playOutage()
 		return r.checkLaws()
 	}, 99, 239, 240, 824)
+}
+
+func TestDeputiesKeepTheOrderThroughChangesDuringAnOutage(t *testing.T) {
+	playSeeds(t, budget{seeds: 8, divisor: 16}, func(seed uint64) string {
+		r := newDeliveryRun(seed, func(c *DeliveryConfig) { c.Deputies = true })
+		r.playOutage()
+		r.Run(time.Minute) // each barrier takes longer
+		return r.checkLaws()
+	})
 }
 
 // A node that stands aside keeps its backlog, which must stay in order with the backlogs of its

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -168,6 +167,7 @@ func (wr *writer) appendRecord(samples []*sample) {
 // localState returns the state of the queues.
 func (wr *writer) localState() order.Local {
 	l := order.Local{Policy: wr.d.cfg.Policy, Peers: wr.listPeers(), MayRelay: true, Contact: wr.contact}
+	l.UsesDeputies = wr.d.cfg.Deputies
 	for _, q := range wr.listQueues() {
 		l.Items += int64(len(q.records))
 		l.Bytes += int64(len(q.records))
@@ -180,9 +180,6 @@ func (wr *writer) localState() order.Local {
 
 	l.Relaying = wr.transfer != nil && wr.transfer.relays
 	l.HeldBack = l.HeldBack && !l.Relaying
-
-	now := wr.node.clock()
-	l.IsSettled = len(wr.listQueues()) == 1 && !l.Relaying && wr.barriers.IsSettled(cmp.Or(l.Head, now), now)
 	return l
 }
 

@@ -341,7 +341,7 @@ groups:
 
       - alert: DivvyDataFails
         expr: |
-          divvy_component_data_faults{kind!~"input-invalid|input-lost|storage-damaged"} > 0
+          divvy_component_data_faults{kind!~"input-invalid|input-lost|repeats-rejected|storage-damaged"} > 0
         for: 5m
         labels:
           severity: warning

@@ -1,0 +1,107 @@
+package writer
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+)
+
+// playTrouble writes a series of each node in every second, and returns the greatest delay on a and c. All but
+// the first ten seconds follow a change. Each series is in order, and complete in the end.
+func (f *fleet) playTrouble(trouble func(node string) (time.Duration, deliver.Answer)) (seconds int) {
+	var isActive atomic.Bool
+	f.trouble = func(node string) (time.Duration, deliver.Answer) {
+		if !isActive.Load() {
+			return 0, deliver.Answer{}
+		}
+		return trouble(node)
+	}
+
+	f.start("a", nil)
+	f.start("b", nil)
+	for second := range 90 {
+		if second == 10 {
+			f.start("c", nil)
+			isActive.Store(true)
+		}
+
+		for _, name := range f.listNodes() {
+			if err := f.write(f.t.Context(), name, "/"+name); err != nil {
+				f.t.Fatal(err)
+			}
+		}
+		f.wait(time.Second)
+		seconds = max(seconds, f.countMissing("/a"), f.countMissing("/c"))
+	}
+
+	isActive.Store(false)
+	f.wait(time.Minute)
+	f.checkComplete()
+	return seconds
+}
+
+func TestTroubleOfOneNodeDelaysOthersByTenSecondsAtMost(t *testing.T) {
+	f := func(name string, requests int64, delay time.Duration, a deliver.Answer) {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			var count atomic.Int64
+			seconds := f.playTrouble(func(node string) (time.Duration, deliver.Answer) {
+				if node != "b" || count.Add(1) > requests {
+					return 0, deliver.Answer{}
+				}
+				return delay, a
+			})
+			if seconds >= 10 {
+				t.Errorf("%s: the other nodes were %d s late", name, seconds)
+			}
+		})
+	}
+
+	const all = 1 << 20
+	f("one request hangs", 1, 30*time.Second, deliver.Answer{})
+	f("all hang", all, 30*time.Second, deliver.Answer{})
+	f("2 s", all, 2*time.Second, deliver.Answer{})
+	f("5 s", all, 5*time.Second, deliver.Answer{})
+	f("500", all, 0, internalError)
+	f("429", all, 0, deliver.Answer{Outcome: deliver.Failed, Throttled: true})
+	f("Retry-After", all, 0, deliver.Answer{Outcome: deliver.Failed, Throttled: true, RetryAfter: 30 * time.Second})
+}
+
+func TestTroubleOfAllNodesMovesLittle(t *testing.T) {
+	f := func(delay time.Duration, a deliver.Answer) {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			f.playTrouble(func(string) (time.Duration, deliver.Answer) { return delay, a })
+			for name, n := range f.nodes {
+				if moved := n.status().HandedOver; moved > 15 {
+					t.Errorf("%s, %s: %s has handed over %d s of samples", delay, a.Outcome, name, moved)
+				}
+			}
+		})
+	}
+
+	f(0, internalError)
+	f(3*time.Second, deliver.Answer{})
+	f(7*time.Second, deliver.Answer{})
+}
+
+func TestAReceiverThatBecomesSlowGetsFewRepeats(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		var begun atomic.Int64
+		f.trouble = func(string) (time.Duration, deliver.Answer) {
+			if begun.Add(1) == 1 {
+				return 0, deliver.Answer{}
+			}
+			return 8 * time.Second, deliver.Answer{}
+		}
+
+		f.start("a", nil)
+		f.scrape(80 * time.Second)
+		f.wait(time.Minute)
+		f.checkComplete()
+
+		if repeats := int(begun.Load()) - f.requests; repeats > f.requests/10 {
+			t.Errorf("%d repeats for %d requests", repeats, f.requests)
+		}
+	})
+}
