@@ -63,11 +63,15 @@ func newHandover(qs *queueSet) *handover {
 // collects. It returns when ctx is done. The result continues the handover; it is nil if the queues
 // deliver by themselves.
 func (qs *queueSet) handOverEarly(ctx context.Context) *handover {
-	hasBacklog := slices.ContainsFunc(qs.listRunnersOf(mainRole, guestRole, tenantRole), func(r *queueRunner) bool {
-		return r.isReady() && !r.Head().IsZero() && time.Since(r.Head()) >= earlyHandoverLag
-	})
-	if !hasBacklog || !qs.cfg.Cluster.canHandOver() {
+	if !qs.cfg.Cluster.canHandOver() {
 		return nil
+	}
+
+	// Later, records that have only waited for a full request must not count.
+	for lag := earlyHandoverLag; !qs.lagsBy(lag); lag = earlyHandoverLag + qs.findBatchWait() {
+		if !backoff.Sleep(ctx, relayInterval) {
+			return nil
+		}
 	}
 
 	h := newHandover(qs)
@@ -80,6 +84,20 @@ func (qs *queueSet) handOverEarly(ctx context.Context) *handover {
 			return h
 		}
 	}
+}
+
+// lagsBy reports whether an ordered queue has a record of that age.
+func (qs *queueSet) lagsBy(age time.Duration) bool {
+	return slices.ContainsFunc(qs.listRunnersOf(mainRole, guestRole, tenantRole), func(r *queueRunner) bool {
+		return r.isReady() && !r.Head().IsZero() && time.Since(r.Head()) >= age
+	})
+}
+
+func (qs *queueSet) findBatchWait() time.Duration {
+	if qs.queue.Tenant == nil {
+		return 0
+	}
+	return qs.settings.Load().BatchWait
 }
 
 // handOverAll hands all queues to peers at shutdown, and reports whether that has succeeded.

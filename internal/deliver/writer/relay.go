@@ -13,6 +13,9 @@ const (
 	// Each round costs the peer a sync, and the interval adds to the delay of the relayed records.
 	relayInterval = 500 * time.Millisecond
 
+	// yieldTime is how long new records follow a backlog. Each attempt to send directly delays the peers again.
+	yieldTime = 8 * time.Second
+
 	// A failed round tries the peers and logs a warning, so it is repeated less often.
 	relayBackoff = 5 * time.Second // after no peer has accepted the records
 )
@@ -37,7 +40,7 @@ func (qs *queueSet) runRelay(ctx context.Context) {
 	}
 }
 
-// yieldBacklogs hands the queues that hold back peers to one of these, once.
+// yieldBacklogs hands the queues that hold back peers to one of these, for a while.
 func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
 	var queues []*queueRunner
 	var helpers []string
@@ -56,8 +59,11 @@ func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
 
 	h := newHandover(qs)
 	defer h.resumeQueues()
-	if err := h.exportAll(ctx, queues, helpers); err != nil || h.items == 0 {
-		return err
+	for start := time.Now(); time.Since(start) < yieldTime && ctx.Err() == nil; {
+		if err := h.exportAll(ctx, slices.Clone(queues), helpers); err != nil || h.items == 0 {
+			return err
+		}
+		backoff.Sleep(ctx, relayInterval)
 	}
 
 	qs.log.Warn("requests fail or are slow; handed "+qs.cfg.Items+" to a peer that waits for them", "node", h.successor)

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -66,6 +67,23 @@ func TestTroubleOfOneNodeDelaysOthersByTenSecondsAtMost(t *testing.T) {
 	f("500", all, 0, internalError)
 	f("429", all, 0, deliver.Answer{Outcome: deliver.Failed, Throttled: true})
 	f("Retry-After", all, 0, deliver.Answer{Outcome: deliver.Failed, Throttled: true, RetryAfter: 30 * time.Second})
+}
+
+func TestTroubleThatBeginsWhileANodeLeavesDelaysNoOthers(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		var leave sync.Once
+		seconds := f.playTrouble(func(node string) (time.Duration, deliver.Answer) {
+			if node != "b" {
+				return 0, deliver.Answer{}
+			}
+
+			leave.Do(func() { close(f.nodes["b"].leaving) })
+			return 0, internalError
+		})
+		if seconds >= 10 {
+			t.Errorf("the other nodes were %d s late", seconds)
+		}
+	})
 }
 
 func TestTroubleOfAllNodesMovesLittle(t *testing.T) {
