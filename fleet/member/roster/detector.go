@@ -50,10 +50,14 @@ func (d *detector) suspectSilentPeers(now time.Time, delay time.Duration) {
 	d.watch.detectSilence(now)
 }
 
+// departureMargin allows for a leaving peer whose clock is ahead. If its end counted as a crash, its last
+// slots would be repeated.
+const departureMargin = 250 * time.Millisecond
+
 // suspectPeer implements [Roster.Suspect].
 func (d *detector) suspectPeer(now time.Time, name string, instance Instance) {
 	p := d.table.peers.findPeer(name, instance)
-	if p == nil || p.hasDeparted(now) || !p.suspicion.since.IsZero() {
+	if p == nil || p.hasDeparted(now.Add(departureMargin)) || !p.suspicion.since.IsZero() {
 		return
 	}
 

@@ -18,7 +18,7 @@ func TestPlannedChangesMissAndDoubleNothing(t *testing.T) {
 		w.Start("node-1")
 		w.Run(30 * time.Second)
 		return w.checkExactlyOnce(settled)
-	})
+	}, 1025)
 }
 
 // rollingRestart restarts n nodes one after the other; each is gone for ten
