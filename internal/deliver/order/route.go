@@ -119,8 +119,9 @@ func (t *Tracker) planRetry(plan *Plan, l Local, stalled, awaited bool, now time
 	t.resumed = false
 }
 
-// RankSuccessors returns nodes in the order in which they are offered a backlog: the smallest backlog
-// first. Equal nodes are in an order that depends on this node, so that backlogs spread.
+// RankSuccessors returns nodes in the order in which they are offered a backlog: those whose requests succeed
+// first, and then by the size of their backlog. The order of equal nodes depends on this node, so that
+// backlogs spread.
 func (t *Tracker) RankSuccessors(nodes []string) []string {
 	backlog := func(name string) int64 {
 		if p := t.peers[name]; p != nil {
@@ -133,14 +134,17 @@ func (t *Tracker) RankSuccessors(nodes []string) []string {
 		h.Write([]byte(name + "\x00" + t.self))
 		return h.Sum64()
 	}
-	unknown := func(name string) int { // its version may not accept backlogs
-		if t.peers[name] == nil {
+	doubt := func(name string) int {
+		switch p := t.peers[name]; {
+		case p == nil && !t.knowsDeputies[name]: // its version may not accept backlogs
+			return 2
+		case p != nil && p.Quick.IsZero():
 			return 1
 		}
 		return 0
 	}
 
 	return slices.SortedFunc(slices.Values(nodes), func(a, b string) int {
-		return cmp.Or(unknown(a)-unknown(b), cmp.Compare(backlog(a), backlog(b)), cmp.Compare(hash(a), hash(b)))
+		return cmp.Or(doubt(a)-doubt(b), cmp.Compare(backlog(a), backlog(b)), cmp.Compare(hash(a), hash(b)))
 	})
 }

@@ -97,7 +97,8 @@ func receiveOneMessage(from string, data []byte, find func(key string, needed bo
 
 	var r *queueRunner
 	key, tenant, ofTenant := strings.Cut(m.Queue, tenantInfix)
-	if qs := findSet(m.Queue, !ofTenant && !m.Oldest.IsZero(), find); qs != nil {
+	hasBacklog := !m.Oldest.IsZero() || !m.Bound.IsZero()
+	if qs := findSet(m.Queue, !ofTenant && hasBacklog, find); qs != nil {
 		r = qs.main
 	} else if qs := findSet(key, false, find); qs != nil {
 		qs.tenants.recordPeer(tenant, from, m)
@@ -354,7 +355,7 @@ func (c *coordinator) logWait(now time.Time) {
 			"the receiver may reject its older "+qs.cfg.Items, "node", c.plan.Bypassed)
 	}
 
-	if c.plan.WaitsFor == "" {
+	if c.plan.WaitsFor == "" || c.head.IsZero() {
 		c.waitFrom = now
 	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitInterval {
 		c.logged = now

@@ -1,7 +1,6 @@
 package writer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -207,6 +206,16 @@ func (in *inbox) ensureStream(name string) *incomingStream {
 	return in.streams[name]
 }
 
+// findSentUpTo returns the write time up to which the receiver may get the records of a batch twice.
+func findSentUpTo(h header, recs []queue.Record) int64 {
+	isUnknown := h.Tried == 0 && h.Batch == 1
+	mayBeGivenUp := time.Since(time.UnixMilli(h.Sent)) > offerTimeout // another peer then has the batch too
+	if len(recs) > 0 && (isUnknown || mayBeGivenUp) {
+		return max(h.Tried, recs[len(recs)-1].Written)
+	}
+	return h.Tried
+}
+
 // storeGuestRecords appends records to the guest queue of their stream and syncs it.
 func (qs *queueSet) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
 	r, err := qs.side.ensureQueue(qs.side.nameGuestQueue(h.Stream), anyQueue, func() *queueRunner {
@@ -232,9 +241,7 @@ func (qs *queueSet) storeGuestRecords(ctx context.Context, h header, recs []queu
 		}
 	}
 
-	if h.Batch == 1 && len(recs) > 0 {
-		r.InheritSent(cmp.Or(h.Tried, recs[len(recs)-1].Written))
-	}
+	r.InheritSent(findSentUpTo(h, recs))
 	if err := r.appendRecords(recs, true); err != nil {
 		return err
 	}

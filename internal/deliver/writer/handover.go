@@ -242,7 +242,13 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 		h.setStream(r, s)
 	}
 
-	return r.Export(func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
+	return r.Export(func(recs []queue.Record) error {
+		err := h.sendBatch(ctx, s, recs)
+		if err != nil { // the peer may have stored them
+			r.InheritSent(recs[len(recs)-1].Written)
+		}
+		return err
+	})
 }
 
 // openStream checks that a peer accepts the records of a queue, and returns a stream to it.

@@ -46,6 +46,7 @@ func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
 	var helpers []string
 	for _, r := range qs.listRunnersOf(mainRole, tenantRole) {
 		if peers := r.coordinator.listHelpers(); len(peers) > 0 {
+			r.progress.latest.Store(&order.Response{Start: time.Now(), IsFailure: true}) // a hanging request has none
 			helpers = peers
 			queues = append(queues, r.coordinator.listQueues()...)
 		}
@@ -53,13 +54,14 @@ func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
 	if len(queues) == 0 {
 		return nil
 	}
-	if slices.Contains(queues, qs.main) { // the queues of tenants have older records of its series
-		queues = qs.listRunnersOf(mainRole, guestRole, tenantRole)
-	}
 
 	h := newHandover(qs)
 	defer h.resumeQueues()
 	for start := time.Now(); time.Since(start) < yieldTime && ctx.Err() == nil; {
+		if slices.Contains(queues, qs.main) { // the queues of tenants have older records of its series
+			queues = qs.listRunnersOf(mainRole, guestRole, tenantRole)
+		}
+
 		if err := h.exportAll(ctx, slices.Clone(queues), helpers); err != nil || h.items == 0 {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/queue"
 )
 
 // playTrouble writes a series of each node in every second, and returns the greatest delay on a and c. All but
@@ -121,5 +122,20 @@ func TestAReceiverThatBecomesSlowGetsFewRepeats(t *testing.T) {
 		if repeats := int(begun.Load()) - f.requests; repeats > f.requests/10 {
 			t.Errorf("%d repeats for %d requests", repeats, f.requests)
 		}
+	})
+}
+
+func TestABatchThatHasWaitedForAPausedNodeMayBeADuplicate(t *testing.T) {
+	f := func(age time.Duration, want int64) {
+		t.Helper()
+		h := header{Batch: 2, Tried: 5, Sent: time.Now().Add(-age).UnixMilli()}
+		if got := findSentUpTo(h, []queue.Record{{Written: 9}}); got != want {
+			t.Errorf("after %s, records up to %d may be duplicates; want %d", age, got, want)
+		}
+	}
+
+	runFleet(t, func(*testing.T, *fleet) {
+		f(0, 5)
+		f(6*time.Second, 9)
 	})
 }
