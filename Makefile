@@ -49,9 +49,9 @@ TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
 	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/dev/arch
 
-# In A+B+C, B and then C use the CPU time that the tests of A leave while they wait.
+# In A,B+C+D, C and then D use the CPU time that the tests of A and then B leave while they wait.
 TEST_STEPS = format build promises+unit
-CI_STEPS   = programs slots+lint kube+package+api+mixin+chart ui+race e2e+unit-rest
+CI_STEPS   = programs slots+package+api+mixin+chart kube,ui,e2e+lint+unit-rest+race
 
 test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

@@ -37,7 +37,7 @@ func runSteps(names []string) error {
 	return nil
 }
 
-// runStep runs a target of make, or several that are joined by "+", and collects the reports of
+// runStep runs a target of make, or several that are joined by "," and "+", and collects the reports of
 // their tests.
 func runStep(name string) (ci.Step, error) {
 	reports, err := os.CreateTemp("", "divvy-report-")
@@ -62,8 +62,8 @@ func runStep(name string) (ci.Step, error) {
 	return step, nil
 }
 
-// runTargets runs the targets of a step. All but the first run beside it, one after the other and
-// with a low priority, and their output follows that of the first.
+// runTargets runs the targets of a step. Those after a "+" run beside the others, one after the
+// other and with a low priority, and their output comes last.
 func runTargets(step, reportPath string) error {
 	makeTarget := func(output io.Writer, target string, prefix ...string) error {
 		args := append(prefix, cmp.Or(os.Getenv("MAKE"), "make"), "--no-print-directory", target)
@@ -91,7 +91,9 @@ func runTargets(step, reportPath string) error {
 		}
 	})
 
-	errs[0] = makeTarget(os.Stdout, targets[0])
+	for target := range strings.SplitSeq(targets[0], ",") {
+		errs[0] = errors.Join(errs[0], makeTarget(os.Stdout, target))
+	}
 	laterOutput.release()
 
 	wg.Wait()
