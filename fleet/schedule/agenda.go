@@ -19,6 +19,7 @@ type Agenda struct {
 	entries     map[owner.Key]*scheduledEntry
 	queue       slotHeap
 	catchUps    []catchUp // ascending by at
+	takenOverAt time.Time // when the unannounced end of a peer last became known
 	isRealigned bool      // Align has changed slots that may have been announced
 	round       Round     // being built; its slices are reused
 }
@@ -131,6 +132,7 @@ func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
 	a.numberEntries(renumber)
 	continueReplaced(added, removed)
 	a.queue.rebuild()
+	a.catchUpDiscovered(now, added)
 }
 
 // Replan starts every entry over with its next slot after now.

@@ -21,6 +21,9 @@ const (
 	spread     = time.Second
 	spreadStep = 50 * time.Millisecond
 
+	// maxListing is the time in which a node lists the pods of further hosts.
+	maxListing = 10 * time.Second
+
 	// minGap is the minimum time until the next slot for a catch-up, so that the two stay in order.
 	minGap = 250 * time.Millisecond
 )
@@ -38,6 +41,14 @@ type catchUp struct {
 // The new View must show that the previous owner's window ended before the slot. Otherwise the slot
 // could be served twice.
 func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
+	hasFailed := func(m owner.Member) bool {
+		ended, known := findEndedWindow(a.view, m)
+		return known && m.Until.IsZero() && hasEnded(ended, now)
+	}
+	if slices.ContainsFunc(before.Members(), hasFailed) {
+		a.takenOverAt = now
+	}
+
 	for t := range a.queue.all {
 		slot := t.latestSlot()
 		if slot < t.since || slot <= t.served || now.UnixNano()-slot > int64(maxAge) {
@@ -74,6 +85,25 @@ func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 		}
 	}
 
+	a.sortCatchUps()
+}
+
+// catchUpDiscovered schedules the latest past slot of targets that appear just after a takeover. With shared
+// discovery, that is when a node finds the pods whose owner and successor have both failed.
+func (a *Agenda) catchUpDiscovered(now time.Time, added []*scheduledEntry) {
+	if now.Sub(a.takenOverAt) > maxListing || !a.view.SharesDiscovery(now) {
+		return
+	}
+
+	for _, t := range added {
+		if t.Place.Location().IsPod && now.UnixNano()-t.latestSlot() <= int64(maxAge) {
+			a.tryScheduleCatchUp(t, now) // serveCatchUps checks the owner
+		}
+	}
+	a.sortCatchUps()
+}
+
+func (a *Agenda) sortCatchUps() {
 	slices.SortStableFunc(a.catchUps, func(a, b catchUp) int { return cmp.Compare(a.at, b.at) })
 }
 

@@ -29,7 +29,7 @@ type scrapeResult struct {
 // discoverTargets gives the node the targets that its discovery returns now.
 func (n *Node) discoverTargets() {
 	entries := n.w.listEntries(n.version)[:n.w.faults.countTargets(n.Host, len(n.w.keys))]
-	n.agenda.Set(n.clock(), entries)
+	n.agenda.Set(n.clock(), n.selectDiscovered(entries))
 
 	list := aside.List{Count: len(entries), Changed: n.clock()}
 	for _, e := range entries {

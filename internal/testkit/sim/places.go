@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
 )
 
@@ -91,6 +92,9 @@ func (n *Node) becomeReady() {
 	isReady := false
 	n.runEvery(tickEvery, func() {
 		n.chooseHosts()
+		n.discoverTargets()
+		n.serveRound()
+
 		if !isReady && !slices.ContainsFunc(slices.Collect(maps.Values(n.pods.listed)), n.w.now.Before) {
 			isReady = true
 			n.roster.Ready(n.clock())
@@ -128,6 +132,11 @@ func (n *Node) chooseHosts() {
 		}
 	}
 	n.pods.listed = listed
+}
+
+// selectDiscovered returns the entries that the node has discovered.
+func (n *Node) selectDiscovered(entries []schedule.Entry) []schedule.Entry {
+	return slices.DeleteFunc(slices.Clone(entries), func(e schedule.Entry) bool { return !n.hasDiscovered(n.w.index[e.Key]) })
 }
 
 // hasDiscovered reports whether the node has discovered a target.

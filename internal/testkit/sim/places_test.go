@@ -199,3 +199,19 @@ func TestAMillionTargetsAreDividedAmongThreeHundredNodes(t *testing.T) {
 		t.Errorf("want each target listed twice, %d on a node at most, and a load of 1.15 at most", 4*targets/nodes)
 	}
 }
+
+// The survivor has to list most pods first, and then catches up with their slots.
+func TestSharedDiscoveryCostsNoSlotWhenOwnerAndSuccessorCrash(t *testing.T) {
+	playSeeds(t, budget{seeds: 3, divisor: 50}, func(seed uint64) string {
+		w, settled := newPlacedWorld(seed, owner.LocalityOff, true)
+		for _, n := range w.Alive()[1:] {
+			n.Kill()
+		}
+		w.Run(30 * time.Second)
+
+		if got := w.Tally(settled, settled+20*time.Second); got.Missed > 0 {
+			return got.String()
+		}
+		return ""
+	})
+}
