@@ -90,9 +90,10 @@ type digestSync struct {
 func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 	timeout := s.ticks.stretch(now, maxDigestMismatch)
 	mayLackReports := isLarge && s.haveDeathsJustEnded(now)
+	mayDeathsFollow := isLarge && now.Sub(s.deaths.latestAt) < maxLargeMismatch
 	if isJoining || mayLackReports {
 		timeout /= 2
-	} else if isLarge {
+	} else if isLarge && !mayDeathsFollow {
 		timeout = max(timeout, maxLargeMismatch)
 	}
 
