@@ -21,12 +21,11 @@ const (
 )
 
 // postOrRepeat sends recs, and does so again if the request takes far longer than usual. Ordered data would
-// otherwise wait behind it until the timeout.
+// otherwise wait behind it until the timeout. Its receivers ignore a second item with the same labels and time.
 func (s queueSender) postOrRepeat(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	route := &s.set.route
 	usual := route.loadAccepted()
-	isIdempotent := s.set.settings.Load().Order.Strict
-	if !isIdempotent || try.Before > 0 || usual.start.IsZero() {
+	if s.set.queue.Unordered || try.Before > 0 || usual.start.IsZero() {
 		return s.Signal.Post(ctx, recs, try)
 	}
 
