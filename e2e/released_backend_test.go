@@ -293,6 +293,18 @@ func (b *storageBackend) listDeliveries() deliveries {
 	return joinDeliveries(b.earlier, all, b.otlp)
 }
 
+// sortUnordered returns d with sorted spans and OTLP logs, which take any free sender.
+func (d deliveries) sortUnordered() deliveries {
+	sorted := deliveries{}
+	for key, items := range d {
+		if signal, _, _ := strings.Cut(key, " "); signal == "traces" || signal == "logs" {
+			items = slices.Sorted(slices.Values(items))
+		}
+		sorted[key] = items
+	}
+	return sorted
+}
+
 // listSampleDeliveries returns the samples and exemplars of one tenant.
 func listSampleDeliveries(tenant string, recorder *writeRecorder) deliveries {
 	all := deliveries{}

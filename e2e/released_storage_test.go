@@ -250,7 +250,7 @@ func (s *storageFixture) checkDelivery(c storageCase, program string) {
 	s.restoreAccepted()
 	c.prepare(s)
 	defer func() {
-		if diff := cmp.Diff(c.want, s.backend.listDeliveries()); diff != "" {
+		if diff := cmp.Diff(c.want.sortUnordered(), s.backend.listDeliveries().sortUnordered()); diff != "" {
 			s.t.Errorf("deliveries (-want +got):\n%s", diff)
 		}
 	}()
