@@ -79,7 +79,7 @@ soak-inputs: .cache/ci build ## every component with extreme arguments, and with
 soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
 	@$(LONG_E2E) -skip '$(INPUTS)|Slot|Kubernetes|Debian|Ageing|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 
-soak-kube: .cache/ci programs .cache/kube-state-metrics ## make kube with long faults, and the comparison with kube-state-metrics
+soak-kube: .cache/ci programs $(HELM) .cache/kube-state-metrics ## make kube with long faults, and the comparison with kube-state-metrics
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
 
 ageing: .cache/ci build ## three nodes for 45 minutes, while all names and credentials change

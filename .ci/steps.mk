@@ -98,7 +98,7 @@ slots: .cache/ci programs ## the tests that count slots
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package
 	@$(E2E) -skip 'Slot|Kubernetes|Debian|$(PROMISED)' -timeout 30m -at-once 10 -image='$(IMAGE)'
 
-kube: .cache/ci programs ## the other tests with a real Kubernetes API server
+kube: .cache/ci programs $(HELM) ## the other tests with a real Kubernetes API server
 	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12
 
 ui: .cache/ci build ## the pages of real nodes in Chromium; screenshots in e2e/ui/screenshots

@@ -22,6 +22,7 @@ type backlog struct {
 	endAtOpen uint64 // number of the first record that this process has written
 
 	resentBelow atomic.Uint64 // earlier records may have been sent by this process
+	longestWait atomic.Int64  // the largest result of Config.Wait, a Duration
 	sent        sentMark
 	pending     *pendingRecords
 	acked       chan struct{} // signal: more records are acknowledged
@@ -123,7 +124,9 @@ func (b *backlog) admitRecord(entry queue.Entry) (queuedRecord, bool) {
 		rec.tenant = b.cfg.Tenant(entry.Record)
 	}
 	if b.cfg.Wait != nil && entry.Seq >= b.firstSeq {
-		rec.due = time.Now().Add(b.cfg.Wait(entry.Record))
+		wait := b.cfg.Wait(entry.Record)
+		rec.due = time.Now().Add(wait)
+		b.longestWait.Store(max(b.longestWait.Load(), int64(wait)))
 	}
 	return b.pending.add(rec, written), true
 }

@@ -102,12 +102,13 @@ type Endpoint struct {
 	cfg    Config
 	opened chan struct{} // closed once the backlog has its queue
 
-	backlog *backlog
-	control *senderControl
-	client  *receiverClient
-	drain   *drainState
-	health  *health
-	history status.Hour
+	backlog  *backlog
+	control  *senderControl
+	client   *receiverClient
+	drain    *drainState
+	health   *health
+	history  status.Hour
+	suspects suspectSet
 
 	isSideDamaged bool // set by ExportApart
 }
@@ -143,7 +144,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		cfg:      &e.cfg,
 		client:   e.client,
 		codec:    codec,
-		suspects: &suspectSet{},
+		suspects: &e.suspects,
 		mixed:    loadMixedState(e.cfg.FS, path.Join(e.cfg.Dir(e.cfg.Root), mixedFile)),
 		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt).WithExpiry(cache.Period, nil),
 		logger:   rejectionLogger{log: cfg.Log, items: cfg.Items},

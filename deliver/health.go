@@ -15,6 +15,9 @@ import (
 const (
 	unhealthyAfter = time.Minute      // time without an accepted request until the endpoint is unhealthy
 	quietPeriod    = 10 * time.Second // shortest time between two log lines about the same problem
+
+	// rejectionPause ends a reason for rejections. It is longer than the backoff of suspects.
+	rejectionPause = 2 * invalidBackoff
 )
 
 // health tracks the errors of an endpoint's receiver and queue.
@@ -34,6 +37,7 @@ type health struct {
 	barred          bool              // the receiver denies access
 	lastError       string            // why the last request failed or was rejected
 	lastFailure     condition.Failure // the same as a value
+	rejections      condition.Causes  // see status.Endpoint
 	loggedAt        time.Time         // when a streak was last logged
 	logged          bool              // this streak was logged
 	queueError      string            // why the queue is not writable; empty: it is
@@ -93,6 +97,14 @@ func (h *health) recordErrorLocked(a Answer, now time.Time) {
 func (h *health) setLastErrorLocked(a Answer) {
 	h.lastError = a.Text
 	h.lastFailure = cmp.Or(a.Failure, condition.Failure{Detail: a.Text})
+	if a.isFailure() {
+		return
+	}
+
+	c := condition.Cause{Failure: h.lastFailure, Subject: a.Code, Count: 1, Latest: time.Now().Round(0)}
+	c.Detail = status.HidePasswords(c.Detail)
+	c.Reason = condition.FindReason(c.Detail)
+	h.rejections = h.rejections.With(c, rejectionPause)
 }
 
 // endStreakLocked ends the streak and wakes the lanes that wait for its end.
@@ -112,7 +124,7 @@ func (h *health) recordAccept(a Answer) (wasLogged bool) {
 
 	now := time.Now()
 	h.acceptedAt = now
-	if a.Outcome == Stored {
+	if a.Outcome == Stored || a.Text != "" { // a partial success of OTLP has a text
 		h.setLastErrorLocked(a)
 	}
 	if h.failingSince.IsZero() {
@@ -136,8 +148,10 @@ func (h *health) recordAccept(a Answer) (wasLogged bool) {
 // accepts others.
 func (h *health) recordRejectedItems(a Answer) {
 	h.mu.Lock()
-	h.setLastErrorLocked(a)
 	acceptsOthers := time.Since(h.acceptedAt) < quietPeriod
+	if acceptsOthers {
+		h.setLastErrorLocked(a)
+	}
 	h.mu.Unlock()
 
 	if !acceptsOthers {
@@ -214,7 +228,7 @@ func (h *health) findProblem(cfg *Config, stats queue.Stats, now time.Time) (sin
 	case h.queueError != "":
 		return h.queueErrorSince, errors.New(h.queueError)
 	case stats.Degraded != nil:
-		return stats.DegradedSince, fmt.Errorf("cannot write to %s: %w", cfg.Dir(cfg.Root), stats.Degraded)
+		return stats.DegradedSince, condition.Errorf(condition.DiskFailing, "cannot write to %s: %w", cfg.Dir(cfg.Root), stats.Degraded)
 	case !h.isUnhealthyLocked(now):
 		return h.healthySince, nil
 	}
@@ -234,6 +248,7 @@ func (h *health) addErrors(s *Status, now time.Time) {
 	defer h.mu.Unlock()
 
 	s.LastError = status.HidePasswords(h.lastError)
+	s.Rejections = h.rejections
 	s.Failure = h.lastFailure
 	s.Failure.Detail = status.HidePasswords(s.Failure.Detail)
 	if !h.failingSince.IsZero() {

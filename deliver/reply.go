@@ -146,7 +146,18 @@ func (r Reply) classifyFailure() condition.Failure {
 	case r.IsMisdirected():
 		return condition.Failure{Status: r.Status, Detail: r.describeMisdirection()}
 	}
-	return condition.Failure{Status: r.Status, Detail: r.Text}
+	return condition.Failure{Status: r.Status, Detail: removeMarkup(r.Text)}
+}
+
+// markup matches the tags of a web page, and all that follows its title.
+var markup = regexp.MustCompile(`(?is)</title>.*|<(?:style|script).*?(?:</\w+>|$)|<[^>]*>?`)
+
+// removeMarkup returns the title or the text of a proxy's error page. Other responses are unchanged.
+func removeMarkup(text string) string {
+	if !strings.HasPrefix(text, "<") {
+		return strings.ReplaceAll(text, "\r", "")
+	}
+	return strings.Join(strings.Fields(markup.ReplaceAllString(text, " ")), " ")
 }
 
 // Answer converts r to an Answer with the given outcome and blame.

@@ -2,9 +2,13 @@ package deliver
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // This file connects a search to the receiver, and applies its result.
@@ -148,7 +152,8 @@ func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []
 
 	s.divertUnexamined(ctx, search, j)
 
-	var failing, invalid rejection
+	var failing rejection
+	invalid := map[string]rejection{} // by reason
 	for _, r := range search.rejected {
 		if r.response.isFailure() {
 			failing.pieces = append(failing.pieces, r.pieces...)
@@ -161,13 +166,13 @@ func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []
 		// A series whose later pieces were accepted is no suspect.
 		isRepeat := func(q Piece) bool { return r.response.Code == DoubledReason && search.working[q.Series] }
 		if _, lost := partition(r.pieces, isRepeat); len(lost) > 0 {
-			invalid.pieces = append(invalid.pieces, lost...)
-			invalid.response = r.response
+			reason := condition.FindReason(r.response.Text)
+			invalid[reason] = rejection{pieces: append(invalid[reason].pieces, lost...), response: r.response}
 		}
 	}
 
-	if !invalid.isEmpty() {
-		s.recordInvalid(invalid, search, j)
+	for _, reason := range slices.Sorted(maps.Keys(invalid)) {
+		s.recordInvalid(invalid[reason], search, j)
 	}
 
 	// The parts have finished in any order, and the pieces of a series must stay in theirs.
@@ -202,6 +207,8 @@ func (s *batchSender) recordInvalid(r rejection, search *search, j job) {
 	added := s.suspects.add(lasting, a.Code, search.judgeSeries, j.findDataTime(lasting))
 	passing, _ = splitOldest(passing)
 	s.logger.logSeries(append(added, passing...), s.codec.signal.Name, a.Text)
+
+	a.Failure.Example = status.HidePasswords(fmt.Sprintf("%.*s", MaxText, s.codec.signal.Name(r.pieces[0])))
 	s.recordRejectedItems(a)
 }
 

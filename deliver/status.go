@@ -43,6 +43,7 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 			SentBytes: t.SentBytes,
 			Dropped:   map[string]int64{},
 			Retried:   e.client.load.retried.Load(),
+			DiskFault: stats.DiskFault,
 		},
 		Rejected: e.client.load.rejected.Load(),
 	}
@@ -66,7 +67,7 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	return s
 }
 
-// measureWait returns how long the first record of the queue has waited. If its write time is unknown,
+// measureWait returns how long the first record of the queue has been due. If its write time is unknown,
 // it uses oldest, the timestamp of its items in Unix ms. The result is positive, because 0 means unknown.
 func (e *Endpoint) measureWait(oldest int64, now time.Time) time.Duration {
 	head := e.Head()
@@ -76,7 +77,7 @@ func (e *Endpoint) measureWait(oldest int64, now time.Time) time.Duration {
 	case head.IsZero(): // the record has just been delivered
 		head = now
 	}
-	return max(time.Millisecond, now.Sub(head))
+	return max(time.Millisecond, now.Sub(head)-time.Duration(e.backlog.longestWait.Load()))
 }
 
 // isNewerThan reports whether s has no undelivered item from t or before.
@@ -98,7 +99,11 @@ func (s Status) Plus(o Status) Status {
 	s.Waited = max(s.Waited, o.Waited)
 	s.WaitsFor = cmp.Or(s.WaitsFor, o.WaitsFor)
 	s.Via = cmp.Or(s.Via, o.Via)
+	s.DiskFault = cmp.Or(s.DiskFault, o.DiskFault)
 
+	for _, c := range o.Rejections {
+		s.Rejections = s.Rejections.With(c, rejectionPause)
+	}
 	for _, b := range o.Held {
 		s.Held = status.AddBacklog(s.Held, b)
 	}

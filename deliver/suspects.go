@@ -187,3 +187,12 @@ func (s *suspectSet) addProbe(q Piece, now time.Time) {
 	}
 	s.probes[q.Series] = acceptedProbe{time: q.Time, sentAt: now}
 }
+
+// IsRejected reports whether the latest search has given up a Piece.Series, and it has not recovered.
+func (e *Endpoint) IsRejected(series uint64) bool {
+	e.suspects.mu.Lock()
+	defer e.suspects.mu.Unlock()
+
+	_, isSuspect := e.suspects.series[series]
+	return isSuspect
+}

@@ -51,15 +51,6 @@ func (p *Pipeline) RecordBalances(ctx context.Context) {
 	}
 }
 
-// recordReload marks the ledgers of a tree that is about to replace another one.
-func (t *tree) recordReload() {
-	for _, n := range t.nodes {
-		if n.inst != nil {
-			n.inst.flow.Ledger().NoteReload(time.Now())
-		}
-	}
-}
-
 // ListBalances returns the balances of the components that have any counts. With q.WithIntervals, it
 // adds the sums of the removed components, which have no ID.
 func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) {
@@ -164,6 +155,7 @@ func (st *store) diagnoseLedgers() (list []accounting.Finding) {
 			}
 
 			f.Reason = status.HidePasswords(f.Reason)
+			f.Example = status.HidePasswords(f.Example)
 			list = append(list, f)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 // The order preserves in-flight data: existing components are updated to use the new ones, new
 // sinks start, removed components stop (sources first), and finally new sources start.
 func (p *Pipeline) commit(s *stage) {
-	if p.store.currentTree() != nil {
-		s.tree.recordReload()
+	if running := p.store.currentTree(); running != nil {
+		s.recordReload(running, time.Now())
 		s.expectItems(time.Now())
 		s.tree.notifyInserted()
 	}

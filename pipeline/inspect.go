@@ -127,3 +127,12 @@ func hashBlock(block *ast.BlockStmt) string {
 	sum := sha256.Sum256([]byte(text.String()))
 	return hex.EncodeToString(sum[:8])
 }
+
+// Locate returns the file and line of a component or of a block in it, or "" if there is no such component.
+func (p *Pipeline) Locate(id string, blocks ...graph.BlockIndex) string {
+	n := p.store.currentTree().byID(id)
+	if n == nil {
+		return ""
+	}
+	return n.LocateBlock(blocks...)
+}

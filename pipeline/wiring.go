@@ -7,12 +7,42 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // This file records in the ledgers how a reload changes the paths of data, so that they can find a
 // pipeline that has stopped delivering.
+
+// recordReload marks the ledgers of the components that the staged configuration adds or changes, and of
+// those that get data from them. The caller must hold loadLock.
+func (s *stage) recordReload(running *tree, now time.Time) {
+	isAffected := map[*node]bool{}
+	for _, u := range s.updates {
+		isAffected[u.n] = true
+	}
+
+	// Targets flow from dependencies, which come first, and other data flows to them.
+	changesInput := func(d *node) bool { return isAffected[d] && !d.exportsReceiver() }
+	for _, n := range s.tree.nodes {
+		isAffected[n] = isAffected[n] || running.byID(n.id) == nil || slices.ContainsFunc(n.dependencies, changesInput)
+	}
+
+	for _, n := range slices.Backward(s.tree.nodes) {
+		if !isAffected[n] {
+			continue
+		}
+
+		for _, d := range n.dependencies {
+			mayReceive := d.exportsReceiver() || d.inst == nil // a module passes on receivers
+			isAffected[d] = isAffected[d] || mayReceive
+		}
+		if n.inst != nil {
+			n.inst.flow.Ledger().NoteReload(now)
+		}
+	}
+}
 
 // expectItems marks the ledgers of the sources that the staged configuration changes, directly or
 // through the components that provide their targets. The caller must hold loadLock.
@@ -41,6 +71,13 @@ func (t *tree) recordCutOffs(now time.Time) {
 	isDeadEnd := map[*node]bool{}
 	isExplained := map[*node]bool{} // the node is marked, or a node after it
 
+	hasSender := map[*node]bool{}
+	for _, n := range t.nodes {
+		for _, r := range n.listReceivers() {
+			hasSender[r] = true
+		}
+	}
+
 	for _, n := range t.nodes { // receivers come first
 		if n.inst == nil {
 			continue
@@ -53,7 +90,8 @@ func (t *tree) recordCutOffs(now time.Time) {
 		deadEnds := slices.DeleteFunc(n.listReceivers(), func(r *node) bool { return !isDeadEnd[r] })
 		isDeadEnd[n] = len(deadEnds) >= count
 		n.inst.hasReachedWriter = n.inst.hasReachedWriter || !isDeadEnd[n]
-		n.inst.isUnconnected.Store(count == 0 && !n.inst.hasReachedWriter)
+		onlyLendsRules := n.Kind.Traits.Has(trait.HasRules) && !hasSender[n]
+		n.inst.isUnconnected.Store(count == 0 && !n.inst.hasReachedWriter && !onlyLendsRules)
 		isExplained[n] = slices.ContainsFunc(deadEnds, func(r *node) bool { return isExplained[r] })
 
 		reason := ""

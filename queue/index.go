@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // An index is the in-memory state of a queue: the location of each record, and whether it is
@@ -404,6 +405,7 @@ func (x *index) snapshotStats() Stats {
 	s.MemoryBytes = x.tail.pendingBytes
 	s.Segments = len(x.segs)
 
+	s.DiskFault = x.faults.findRecent(time.Now())
 	s.Degraded = x.faults.firstError()
 	if s.Degraded != nil {
 		s.DegradedSince = x.faults.since

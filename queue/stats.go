@@ -1,6 +1,11 @@
 package queue
 
-import "time"
+import (
+	"cmp"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+)
 
 // A diskOp is a class of disk operations whose failures are tracked together.
 type diskOp int
@@ -18,6 +23,10 @@ const (
 type diskFaults struct {
 	errs  [numDiskOps]error
 	since time.Time // start of the current period with errors
+
+	// A disk that is nearly full fails only at times.
+	recent    condition.Condition
+	failingAt time.Time
 }
 
 // setResult records the result of op and reports whether op changed between success and failure.
@@ -26,8 +35,25 @@ func (f *diskFaults) setResult(op diskOp, err error, now time.Time) bool {
 	if err != nil && f.firstError() == nil {
 		f.since = now
 	}
+
+	if err != nil {
+		since := cmp.Or(f.findRecent(now).Since, now.Round(0))
+		f.recent = condition.Condition{Code: condition.DiskFailing, Since: since, Detail: "the disk fails: " + err.Error()}
+	}
+	if err != nil || changed {
+		f.failingAt = now
+	}
+
 	f.errs[op] = err
 	return changed
+}
+
+// findRecent returns the latest error, if it lasts or has ended within condition.EventPeriod.
+func (f *diskFaults) findRecent(now time.Time) condition.Condition {
+	if f.firstError() == nil && now.Sub(f.failingAt) >= condition.EventPeriod {
+		return condition.Condition{}
+	}
+	return f.recent
 }
 
 // firstError returns the error to show, or nil.
@@ -57,4 +83,6 @@ type Stats struct {
 	SetAside              int       // files in the directory that Open could not read as a segment
 	Degraded              error     // the current disk error; nil: healthy
 	DegradedSince         time.Time // start of the disk errors
+
+	DiskFault condition.Condition // like Degraded, and stays for two minutes after the last error
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/web/ui"
@@ -108,6 +109,11 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 			// It only reads, but its query is too long for a URL.
 			serve := jsonHandler(func(r *http.Request) (any, error) { return s.fleetSurvey(r, fleet) })
 			mux.Handle("POST "+root+fleetAPI+"volume-survey", gzhttp.GzipHandler(s.maskSecrets(serve)))
+		}
+		if follower, ok := s.cfg.Fleet.(ui.Follower); ok {
+			get("why", func(r *http.Request) (any, error) {
+				return follower.Why(r.Context(), trail.Query{Text: r.FormValue("q"), Line: r.FormValue("line")})
+			})
 		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
 			get("try", withTargetParams(trier.Try))

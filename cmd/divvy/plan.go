@@ -26,9 +26,8 @@ func parseMasked(sources map[string][]byte, secrets *redact.Set) (text configdif
 	return text
 }
 
-// describeState returns the running fleet for divvy fleet plan.
-func (c *Collector) describeState(ctx context.Context) plan.State {
-	var instances []plan.Instance
+// listInstances returns the running components, without modules.
+func (c *Collector) listInstances() (instances []plan.Instance) {
 	for _, s := range c.pipeline.Components() {
 		_, isModule := s.Exports.(map[string]any)
 		if isModule || len(s.ModuleIDs) > 0 || strings.HasPrefix(s.Name, "import.") {
@@ -43,7 +42,12 @@ func (c *Collector) describeState(ctx context.Context) plan.State {
 			Exports:     s.Exports,
 		})
 	}
-	state := plan.State{Model: plan.NewModel(c.loader.readConfigText(), instances), Node: c.cfg.Cluster.Node.Name}
+	return instances
+}
+
+// describeState returns the running fleet for divvy fleet plan.
+func (c *Collector) describeState(ctx context.Context) plan.State {
+	state := plan.State{Model: plan.NewModel(c.loader.readConfigText(), c.listInstances()), Node: c.cfg.Cluster.Node.Name}
 	state.Fingerprints = c.pipeline.Fingerprints()
 	state.Checksums = plan.SumSecrets(configdiff.Parse(c.loader.loadedSources()), state.Text)
 

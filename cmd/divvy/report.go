@@ -60,6 +60,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		ConfigText:   c.loader.readConfigText,
 		ReadsLogs:    c.inventory.readsLogs,
 		Try:          c.inventory.tryTarget,
+		Follow:       c.newFollower(),
 		History:      c.readHistory(),
 		Registry:     c.registry,
 

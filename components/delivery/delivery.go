@@ -166,6 +166,7 @@ func (c Component) ListCounts() []accounting.Entry {
 			e.Held = n.Backlog
 			e.Failed = n.Dropped
 			e.Failure.Error = reason
+			e.Failure.Example = s.Failure.Example
 
 			list = append(list, e)
 			totals[e.Unit] = totals[e.Unit].Plus(e.Counts)

@@ -117,3 +117,22 @@ func (s *operatorScraper) Handler() http.Handler {
 	})
 	return mux
 }
+
+// ListIdleMonitors returns why objects have no target, by namespace/name.
+func (s *operatorScraper) ListIdleMonitors() map[string]string {
+	idle := map[string]string{}
+	for _, o := range s.listObjects() {
+		reason := "matches nothing: check its selector, namespaces and port"
+		if o.Err != nil {
+			reason = "is invalid: " + o.Err.Error()
+		}
+		idle[o.Namespace+"/"+o.Name] = reason
+	}
+
+	for _, j := range s.jobs.copyLatest() {
+		if len(j.Targets) > 0 {
+			delete(idle, j.Namespace+"/"+j.Object)
+		}
+	}
+	return idle
+}

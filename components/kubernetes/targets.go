@@ -1,6 +1,9 @@
 package kubernetes
 
 import (
+	"context"
+	"iter"
+
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
@@ -58,6 +61,11 @@ func (s *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return s.pool
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
 func (s *operatorScraper) NewProbe(key owner.Key) *probe.Target { return s.pools.NewProbe(key) }
+
+// ReadSeries fetches a target for divvy fleet why.
+func (s *operatorScraper) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {
+	return s.pools.ReadSeries(ctx, key)
+}
 
 // Discovered returns a target's labels after relabelling: see component.Scraper. Explain returns
 // the labels before relabelling.

@@ -292,12 +292,13 @@ func (p *podLogs) Sources() []status.Source {
 	list := make([]status.Source, len(all))
 	for i, s := range all {
 		list[i] = status.Source{
-			Name:  s.String(),
-			Open:  s.Problem == "",
-			Since: s.Since,
-			Lines: s.Lines,
-			Lag:   s.Lag,
-			Err:   s.Problem,
+			Name:   s.String(),
+			Open:   s.Problem == "",
+			Since:  s.Since,
+			Lines:  s.Lines,
+			Lag:    s.Lag,
+			Err:    s.Problem,
+			Labels: s.Stream.Labels,
 		}
 	}
 	return list

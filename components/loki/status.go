@@ -16,7 +16,7 @@ import (
 
 // This file implements component.Reader and component.LossReporter for the components of this package.
 
-// Sources returns the files, and the directories that cannot be searched.
+// Sources returns the files, the directories that cannot be searched, and the patterns without files.
 func (f *sourceFile) Sources() []status.Source {
 	all := f.tailer.Status()
 	list := make([]status.Source, len(all))
@@ -27,6 +27,10 @@ func (f *sourceFile) Sources() []status.Source {
 			Lines: s.Lines,
 			Lag:   s.BehindFor,
 			Bytes: s.Behind,
+
+			Labels:    s.Labels,
+			IsFile:    true,
+			IsMissing: s.Missing && !s.Running,
 		}
 
 		switch {
@@ -38,7 +42,7 @@ func (f *sourceFile) Sources() []status.Source {
 			list[i].Skipped = "the file does not exist; it is read as soon as it does"
 		}
 	}
-	return append(list, f.finder.FailingSources()...)
+	return slices.Concat(list, f.finder.FailingSources(), f.finder.Found().Unmatched)
 }
 
 // Notes reports the files that have never existed, whose paths may be misspelled.

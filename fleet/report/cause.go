@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -60,12 +59,14 @@ func findRejectionStatus(reason string) int {
 	return grpcRejections[reason]
 }
 
-// ingesterContext matches the addresses and codes with which Cortex and Mimir begin the error of an
-// ingester.
-var ingesterContext = regexp.MustCompile(`^[^{]*\buser=[^ :]*: `)
+func formatResponse(f condition.Failure) string { return formatCause(condition.TrimContext(f.Detail)) }
 
-func formatResponse(f condition.Failure) string {
-	return formatCause(ingesterContext.ReplaceAllString(f.Detail, ""))
+// addExample returns text with an affected item, unless it names that already.
+func addExample(text, example string) string {
+	if strings.Contains(text, example) {
+		return text
+	}
+	return text + " (for example " + formatCause(example) + ")"
 }
 
 // summariseFailure returns the HTTP status of a failure, or else its detail.

@@ -54,19 +54,30 @@ func (p Problem) isAbout(e status.Endpoint) bool {
 	return p.Component == e.Component && p.Endpoint == e.URL
 }
 
-// listBlockedNodes returns the nodes that deliver nothing to the receiver of p, however briefly.
-func listBlockedNodes(nodes []Node, p Problem) (names []string) {
-	isBlocked := func(e status.Endpoint) bool {
-		failsOrWaits := !e.FailingSince.IsZero() || e.WaitsFor != ""
-		return failsOrWaits && e.Via == "" && !HasFailingTenants(e) && p.isAbout(e)
-	}
-
+// listBlockedNodes returns the nodes that have the failure of p, however briefly, and those that only wait
+// for a peer.
+func listBlockedNodes(nodes []Node, p Problem) (failing, waiting []string) {
 	for i := range nodes {
-		if slices.ContainsFunc(nodes[i].Queues, isBlocked) {
-			names = append(names, nodes[i].Name)
+		for _, e := range nodes[i].Queues {
+			switch {
+			case e.Via != "" || HasFailingTenants(e) || !p.isAbout(e):
+			case !e.FailingSince.IsZero() && findClientError(findFailure(e).Status) == findClientError(p.Status):
+				failing = append(failing, nodes[i].Name)
+			case e.WaitsFor != "":
+				waiting = append(waiting, nodes[i].Name)
+			}
 		}
 	}
-	return names
+	return failing, waiting
+}
+
+// findClientError returns a status that may differ between nodes, or 0. A receiver that is down alternates
+// between the others.
+func findClientError(status int) int {
+	if status/100 != 4 {
+		return 0
+	}
+	return status
 }
 
 // newDeliveryProblem returns the problem of an endpoint, for a result of classifyDelivery.
@@ -78,6 +89,9 @@ func newDeliveryProblem(code condition.Code, e status.Endpoint, now time.Time) N
 	case condition.ReceiverRejects, condition.ReceiverFailing:
 		p.Status = failure.Status
 		p.Cause = describeFailure(failure)
+		if code == condition.ReceiverRejects {
+			p.Reason = condition.FindReason(failure.Detail)
+		}
 	case condition.TenantsFailing:
 		p.Count = e.FailingTenants.Count
 		p.Since = e.FailingTenants.Since

@@ -102,7 +102,7 @@ func TestDeniedAccessIsOneProblemOfAllBlockedNodes(t *testing.T) {
 	checkRows(t, f, "")
 
 	f.Nodes = append(f.Nodes, newNode("d", status.Endpoint{FailingSince: now.Add(-maxFailing), Err: "HTTP 401"}))
-	checkRows(t, f, "delayed [a b d] the receiver answered HTTP 401")
+	checkRows(t, f, "delayed [a d] the receiver answered HTTP 401; this also delays b")
 }
 
 func TestTextOfAnOutageHasItsEarliestStart(t *testing.T) {

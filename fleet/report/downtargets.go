@@ -5,142 +5,140 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
-// Limits of the groups that a node reports. The largest ones have priority. Those beyond maxDownErrors
-// lose their errors, so that the count of each job stays complete.
+// Limits of the groups that a node reports. The newest ones have priority.
 const (
-	maxDownErrors = 20
 	maxDownGroups = 1000
+	maxDownError  = 300
 )
-
-// maxNamedJobs is the number of jobs up to which a problem names them.
-const maxNamedJobs = 3
 
 // A DownGroup counts the targets of one job that are down with the same error.
 type DownGroup struct {
-	Job   string `json:"job"`   // empty: not known
-	Err   string `json:"error"` // without the parts that differ between targets; empty: various
-	Count int    `json:"count"`
+	Job   string    `json:"job"`           // empty: not known
+	App   string    `json:"app,omitempty"` // see Job.App
+	Err   string    `json:"error"`         // without the parts that differ between targets; empty: various
+	Count int       `json:"count"`
+	Since time.Time `json:"since,omitzero"` // zero from an older build
 }
 
-// groupFailing returns the largest groups of the owned targets that are down.
-func (o *outageTracker) groupFailing() []DownGroup {
+// groupFailing returns the groups of the owned targets that are down.
+func (l *localTargets) groupFailing() []DownGroup {
+	down := l.outages.listFailing()
+	apps := map[rowKey]string{}
+	for _, out := range down {
+		apps[rowKey{component: out.Component, key: out.Key}] = ""
+	}
+
+	l.nameApps(apps)
+	return groupOutages(down, apps)
+}
+
+func (o *outageTracker) listFailing() []Outage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.groups
+
+	down := slices.Clone(o.down)
+	for i, out := range down { // the exact start is looked up after the scan
+		down[i].Since = chooseEarlier(out.Since, o.known[rowKey{component: out.Component, key: out.Key}].Since)
+	}
+	return down
 }
 
-// groupOutages returns the largest groups of outages.
-func groupOutages(list []Outage) []DownGroup {
-	counts := map[DownGroup]int{}
+// groupOutages returns the newest groups of outages.
+func groupOutages(list []Outage, apps map[rowKey]string) []DownGroup {
+	byKey := map[[3]string]DownGroup{}
+	reasons := map[string]string{} // by cause, which most outages share
 	for _, out := range list {
 		if out.Cause == "" {
 			out.Cause = summariseScrapeError(out.Err)
 		}
-		counts[DownGroup{Job: out.Job, Err: formatCause(out.Cause)}]++
+
+		if reasons[out.Cause] == "" {
+			reasons[out.Cause] = condition.FindReason(out.Cause)
+		}
+
+		app := apps[rowKey{component: out.Component, key: out.Key}]
+		key := [3]string{out.Job, app, reasons[out.Cause]}
+		byKey[key] = DownGroup{
+			Job:   out.Job,
+			App:   app,
+			Err:   fmt.Sprintf("%.*s", maxDownError, formatCause(out.Cause)),
+			Count: byKey[key].Count + 1,
+			Since: chooseEarlier(byKey[key].Since, cmp.Or(out.CauseSince, out.Since)),
+		}
 	}
 
-	groups := sortDownGroups(counts)
-	if len(groups) <= maxDownErrors {
-		return groups
-	}
-
-	rest := map[DownGroup]int{}
-	for _, g := range groups[maxDownErrors:] {
-		rest[DownGroup{Job: g.Job}] += g.Count
-	}
-	groups = slices.Concat(groups[:maxDownErrors], sortDownGroups(rest))
+	groups := slices.SortedFunc(maps.Values(byKey), func(a, b DownGroup) int {
+		return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Job, b.Job), cmp.Compare(a.App, b.App), cmp.Compare(a.Err, b.Err))
+	})
 	return groups[:min(len(groups), maxDownGroups)]
 }
 
-// sortDownGroups returns the groups with their counts, the largest first.
-func sortDownGroups(counts map[DownGroup]int) (groups []DownGroup) {
-	for g, count := range counts {
-		g.Count = count
+// listDownGroups returns groups that cover all failing targets of a node of any build.
+func listDownGroups(n *Node) (groups []DownGroup) {
+	rest := DownGroup{Count: n.Load.Failing, Since: n.Load.FailingSince}
+	for _, g := range n.Down {
+		g.Err = upgradeDownError(g.Err)
+		g.Since = cmp.Or(g.Since, n.Load.FailingSince)
 		groups = append(groups, g)
+		rest.Count -= g.Count
 	}
 
-	slices.SortFunc(groups, func(a, b DownGroup) int {
-		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Job, b.Job), cmp.Compare(a.Err, b.Err))
-	})
+	if rest.Count > 0 {
+		groups = append(groups, rest)
+	}
 	return groups
 }
 
-// listTargetProblems returns one problem if any targets are down.
-func listTargetProblems(nodes []Node) []Problem {
-	p := applyRule(Problem{Code: condition.TargetsDown})
-	var down, total int
-	var owners []string
-	var groups []DownGroup
+// listTargetProblems returns a problem for each job and each cause for which its targets are down.
+func listTargetProblems(nodes []Node) (list []Problem) {
+	byKey := map[[3]string]Problem{}
 	for i := range nodes {
-		load := &nodes[i].Load
-		total += load.Owned
-		if load.Failing > 0 {
-			down += load.Failing
-			owners = append(owners, nodes[i].Name)
-			groups = append(groups, nodes[i].Down...)
-			p.Since = chooseEarlier(p.Since, load.FailingSince)
+		for _, g := range listDownGroups(&nodes[i]) {
+			reason := condition.FindReason(g.Err)
+			key := [3]string{g.Job, g.App, reason}
+
+			p := cmp.Or(byKey[key], Problem{Code: condition.TargetsDown, Job: g.Job, App: g.App, Reason: reason, Cause: g.Err})
+			p.Count += g.Count
+			p.Since = chooseEarlier(p.Since, g.Since)
+			p.Nodes = NewNodeSet(append(p.Nodes.Names(), nodes[i].Name)...)
+			byKey[key] = p
 		}
 	}
-	if down == 0 {
-		return nil
+
+	totals := map[[2]string]int{}
+	for _, j := range listJobs(nodes) {
+		if !j.IsLog {
+			totals[[2]string{j.Name, j.App}] += j.Up + j.Down + j.Unknown
+		}
 	}
 
-	share := fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target"))
-	p.Text = share + describeDownJobs(groups, down) + describeCommonError(groups, down)
-	p.Cause = p.Text
-	p.Count = down
-	p.Nodes = NewNodeSet(owners...)
-	return []Problem{p}
+	for _, p := range byKey {
+		p.Cause = joinClauses(describeDownShare(p, totals[[2]string{p.Job, p.App}]), p.Cause)
+		p.Text = p.Cause
+		list = append(list, applyRule(p))
+	}
+	slices.SortFunc(list, compareSubjects)
+	return list
 }
 
-// describeDownJobs returns a phrase such as " in job db". The groups may not cover all targets that
-// are down.
-func describeDownJobs(groups []DownGroup, down int) string {
-	jobs := map[string]bool{}
-	covered := 0
-	for _, g := range groups {
-		if g.Job != "" {
-			jobs[fmt.Sprintf("%.100s", g.Job)] = true
-			covered += g.Count
-		}
+// describeDownShare returns a phrase such as "2 of 5 targets down in job db". total is 0 if it is not known.
+func describeDownShare(p Problem, total int) string {
+	share := words.Count(p.Count, "target")
+	if total >= p.Count {
+		share = words.Number(p.Count) + " of " + words.Count(total, "target")
 	}
 
-	names := slices.Sorted(maps.Keys(jobs))
-	named := words.Verb(len(names), "job ", "jobs ") + words.List(names)
-	switch {
-	case len(names) == 0:
-		return ""
-	case len(names) <= maxNamedJobs && covered < down:
-		return fmt.Sprintf(", %s of them in %s", words.Number(covered), named)
-	case len(names) <= maxNamedJobs:
-		return " in " + named
-	case covered < down:
-		return " in at least " + words.Count(len(names), "job")
+	if p.App != "" {
+		share += " of " + p.App
 	}
-	return " in " + words.Count(len(names), "job")
-}
-
-// describeCommonError returns the most common error, with its frequency unless all targets have it.
-func describeCommonError(groups []DownGroup, down int) string {
-	counts := map[string]int{}
-	for _, g := range groups {
-		if g.Err != "" {
-			counts[upgradeDownError(g.Err)] += g.Count
-		}
+	if p.Job == "" {
+		return share + " down"
 	}
-	if len(counts) == 0 {
-		return ""
-	}
-
-	byCount := func(a, b string) int { return counts[a] - counts[b] }
-	common := slices.MaxFunc(slices.Sorted(maps.Keys(counts)), byCount)
-	if counts[common] < down {
-		return fmt.Sprintf(", %s with: %s", words.Number(counts[common]), common)
-	}
-	return ": " + common
+	return fmt.Sprintf("%s down in job %.100s", share, p.Job)
 }

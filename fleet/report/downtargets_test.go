@@ -19,22 +19,23 @@ func TestTimeoutOfAnOlderBuildKeepsItsReason(t *testing.T) {
 	}
 
 	const cause = "the scrape timed out after 2s (scrape_timeout)"
-	if got := describeCommonError([]DownGroup{{Err: "2s)", Count: 1}, {Err: cause, Count: 1}}, 2); got != ": "+cause {
+	node := Node{Down: []DownGroup{{Err: "2s)", Count: 1}, {Err: cause, Count: 1}}}
+	if got := listTargetProblems([]Node{node})[0].Text; got != "2 targets down: "+cause {
 		t.Errorf("got %q", got)
 	}
 }
 
 func TestManyErrorsDoNotHideAJob(t *testing.T) {
 	list := []Outage{{Job: "b", Cause: "x"}}
-	for i := range 2 * maxDownErrors {
+	for i := range 2 * maxDownGroups {
 		list = append(list, Outage{Job: "a", Cause: strconv.Itoa(i)})
 	}
 
 	got := map[string]int{}
-	for _, g := range groupOutages(list) {
+	for _, g := range groupOutages(list, nil) {
 		got[g.Job] += g.Count
 	}
-	if got["a"] != 2*maxDownErrors || got["b"] != 1 {
+	if got["a"] != 2*maxDownGroups || got["b"] != 1 {
 		t.Errorf("got %v", got)
 	}
 }

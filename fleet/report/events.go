@@ -14,13 +14,18 @@ import (
 func mergeEvents(lists ...[]Event) []Event {
 	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b Event) int {
-		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind))
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Problem, b.Problem))
 	})
 
 	type subject struct{ node, kind string }
 	seen := map[subject][]int{} // indexes into merged
 	merged := []Event{}
-	for _, e := range all {
+	for _, e := range mergeProblemEvents(all) {
+		if e.Problem != "" {
+			merged = append(merged, e)
+			continue
+		}
+
 		about := subject{e.Node, normalizeKind(e.Kind)}
 		same := slices.IndexFunc(seen[about], func(i int) bool { return e.isDuplicateOf(&merged[i]) })
 		if same >= 0 {

@@ -22,8 +22,12 @@ func describeFinding(f accounting.Finding) string {
 	item := strings.TrimSuffix(string(f.Unit), "s")
 	span := f.Span.Round(time.Second)
 	reason := formatCause(f.Reason)
-	counted := fmt.Sprintf("%s of %s in the last %s: %s",
-		words.Number(int(f.Count)), words.Count(int(f.Total), item), span, reason)
+
+	share := words.Count(int(f.Count), item)
+	if f.Total >= f.Count {
+		share = words.Number(int(f.Count)) + " of " + words.Count(int(f.Total), item)
+	}
+	counted := fmt.Sprintf("%s in the last %s: %s", share, span, reason)
 
 	switch {
 	case f.Kind == accounting.Discards && f.Response != "":
@@ -73,9 +77,9 @@ type fleetFinding struct {
 // hasCause ignores the text of an error, which differs between items.
 func (ff fleetFinding) hasCause(f accounting.Finding) bool {
 	isSameSource := ff.Component == f.Component && ff.Step == f.Step && ff.Endpoint == f.Endpoint
-	isSameKind := ff.Kind == f.Kind && ff.Unit == f.Unit
+	isSameKind := ff.Kind == f.Kind && ff.Unit == f.Unit && ff.Status == f.Status
 	isSameReason := f.Kind != accounting.Discards || ff.Reason == f.Reason
-	return isSameSource && isSameKind && isSameReason
+	return isSameSource && isSameKind && isSameReason && condition.IsSameReason(ff.Cause, f.Cause)
 }
 
 // overrideSeverity returns the severity of the finding if it differs from that of its rule, or "".
@@ -84,7 +88,7 @@ func (ff fleetFinding) overrideSeverity() Severity {
 	switch {
 	case ff.Kind == accounting.HasErrors && ff.Unit == accounting.Scrapes: // the metrics of a failed query are missing
 		return SeverityLost
-	case ff.Kind == accounting.DropsAll && keepsSome:
+	case ff.Kind == accounting.DropsAll && keepsSome, ff.IsSendersError():
 		return SeverityWarning
 	}
 	return ""
@@ -144,6 +148,7 @@ func (ff fleetFinding) prefixReason(fate string) string {
 // identifyFinding returns a problem with the fields that identify a finding.
 func identifyFinding(f accounting.Finding) Problem {
 	p := Problem{Code: condition.Code(f.Kind), Component: f.Component, Endpoint: cmp.Or(f.Endpoint, f.Step), Status: f.Status}
+	p.Reason = f.Cause
 
 	// A receiver may reject some requests at one time and all at another, which is the same problem.
 	if f.Kind == accounting.Discards && f.Status != 0 {
@@ -158,8 +163,8 @@ func (ff fleetFinding) newProblem() Problem {
 	p.Severity = ff.overrideSeverity()
 	p.Since = ff.Since
 	p.Nodes = NewNodeSet(ff.nodes...)
-	p.Text = words.List(ff.nodes) + ": " + describeFinding(ff.Finding) + ff.describeEnd()
-	p.Cause = ff.describeCause()
+	p.Text = words.List(ff.nodes) + ": " + addExample(describeFinding(ff.Finding), ff.Example) + ff.describeEnd()
+	p.Cause = addExample(ff.describeCause(), ff.Example)
 	return applyRule(p)
 }
 
@@ -187,7 +192,13 @@ func addToSums(sums []fleetFinding, f accounting.Finding, node string) []fleetFi
 
 	s := &sums[i]
 	s.Count += f.Count
-	s.Total += f.Total
+	if s.Total > 0 && f.Total > 0 {
+		s.Total += f.Total
+	} else {
+		s.Total = 0 // not known
+	}
+
+	s.Example = cmp.Or(s.Example, f.Example)
 	s.Response = cmp.Or(s.Response, f.Response)
 	s.Span = max(s.Span, f.Span)
 	s.Since = chooseEarlier(s.Since, f.Since)
@@ -239,7 +250,8 @@ func (ff fleetFinding) isLossOf(p Problem) bool {
 	loss := identifyFinding(ff.Finding)
 	isSameReceiver := p.Component == loss.Component && (loss.Endpoint == "" || p.Endpoint == loss.Endpoint)
 	isCause := p.Code == loss.Code || explains(p.Code, loss.Code)
-	return ff.Kind == accounting.Discards && isSameReceiver && isCause
+	hasOwnReason := loss.Reason != "" && loss.Reason != p.Reason
+	return ff.Kind == accounting.Discards && isSameReceiver && isCause && !hasOwnReason
 }
 
 // addLossTo returns the problem of an endpoint with the items that it has lost.
@@ -251,6 +263,8 @@ func (ff fleetFinding) addLossTo(p Problem) Problem {
 		p.Cause += "; " + ff.describeCause()
 	}
 
+	p.Text = addExample(p.Text, ff.Example)
+	p.Cause = addExample(p.Cause, ff.Example)
 	p.Since = chooseEarlier(p.Since, ff.Since)
 	p.Nodes = NewNodeSet(append(p.Nodes.Names(), ff.nodes...)...)
 	return p

@@ -37,6 +37,14 @@ func NewVolumeProblem(c flows.Change) Problem {
 	return applyRule(p)
 }
 
+// NewLostJobProblem returns the problem of a job, an application or a component that had a working input in
+// a baseline.
+func NewLostJobProblem(j Job, cause string) Problem {
+	p := Problem{Code: condition.JobLost, Job: j.Name, App: j.App, Component: j.Component, Reason: "no input", Cause: cause}
+	p.Text = joinClauses(p.Component, cause)
+	return applyRule(p)
+}
+
 // mayHaveMoved reports whether a change may be work that has gone to a node without rates, or has
 // come from a node that is gone.
 func (f *Fleet) mayHaveMoved(c flows.Change) bool {

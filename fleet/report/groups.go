@@ -20,6 +20,20 @@ const maxExamples = 3
 type problemKey struct {
 	code                condition.Code
 	component, endpoint string
+	status              int
+}
+
+// findExactKey is like findProblemKey, but tells the endpoints of a component and the responses of a receiver
+// apart.
+func findExactKey(p Problem) problemKey {
+	key := findProblemKey(p)
+	switch {
+	case p.About == AboutDelivery:
+		key.status = findClientError(p.Status)
+	case p.About == AboutComponent && !p.isNote():
+		key.endpoint = p.Endpoint
+	}
+	return key
 }
 
 func findProblemKey(p Problem) problemKey {
@@ -29,9 +43,9 @@ func findProblemKey(p Problem) problemKey {
 	case p.About != AboutDelivery: // the endpoints are counted
 		return problemKey{code: p.Code, component: p.Component}
 	case explains(condition.ReceiverRejects, p.Code): // all effects of one receiver
-		return problemKey{condition.ReceiverRejects, p.Component, p.Endpoint}
+		return problemKey{code: condition.ReceiverRejects, component: p.Component, endpoint: p.Endpoint}
 	}
-	return problemKey{p.Code, p.Component, p.Endpoint}
+	return problemKey{code: p.Code, component: p.Component, endpoint: p.Endpoint}
 }
 
 // A groupMember is a problem with the node that reports it.
@@ -46,14 +60,15 @@ type problemGroup struct {
 	best    groupMember // the first one that no other explains
 	since   time.Time
 	nodes   []string
+	delayed []string // nodes that have only the effects of a receiver's failure
 }
 
 // groupProblems returns the groups in the order of their first members.
-func groupProblems(nodes []Node, list func(*Node) []NodeProblem) (groups []*problemGroup) {
+func groupProblems(nodes []Node, list func(*Node) []NodeProblem, findKey func(Problem) problemKey) (groups []*problemGroup) {
 	byKey := map[problemKey]*problemGroup{}
 	for i := range nodes {
 		for _, p := range list(&nodes[i]) {
-			key := findProblemKey(p.Problem)
+			key := findKey(p.Problem)
 			if byKey[key] == nil {
 				byKey[key] = &problemGroup{}
 				groups = append(groups, byKey[key])
@@ -82,10 +97,11 @@ func (g *problemGroup) waitsFor(node string) bool {
 
 // groupNodeProblems returns the problems and notes of all nodes by cause, without their findings.
 func groupNodeProblems(f *Fleet) []*problemGroup {
-	groups := groupProblems(f.Nodes, func(n *Node) []NodeProblem { return listNodeProblems(n, f.At) })
+	groups := groupProblems(f.Nodes, func(n *Node) []NodeProblem { return listNodeProblems(n, f.At) }, findExactKey)
+	groups = mergeReceiverEffects(groups)
 	for _, g := range groups {
-		if slices.Contains(receiverFaults, g.best.Code) {
-			g.nodes = append(g.nodes, listBlockedNodes(f.Nodes, g.best.Problem)...)
+		if g.isReceiverFault() {
+			g.divideNodes(f.Nodes)
 		}
 	}
 
@@ -93,6 +109,39 @@ func groupNodeProblems(f *Fleet) []*problemGroup {
 		isLasting := slices.ContainsFunc(g.members, func(m groupMember) bool { return !m.MayBeHandover })
 		return !isLasting && isExplainedByLeave(f, g.since)
 	})
+}
+
+func (g *problemGroup) isReceiverFault() bool { return slices.Contains(receiverFaults, g.best.Code) }
+
+// mergeReceiverEffects adds each group that is only behind to one with a failure of the same receiver.
+func mergeReceiverEffects(groups []*problemGroup) (merged []*problemGroup) {
+	for _, g := range groups {
+		i := slices.IndexFunc(groups, func(cause *problemGroup) bool {
+			return cause.isReceiverFault() && findProblemKey(cause.best.Problem) == findProblemKey(g.best.Problem)
+		})
+		if i < 0 || g.isReceiverFault() {
+			merged = append(merged, g)
+			continue
+		}
+
+		for _, m := range g.members {
+			groups[i].add(m)
+		}
+	}
+	return merged
+}
+
+// divideNodes tells the nodes whose requests fail from those that are only delayed.
+func (g *problemGroup) divideNodes(all []Node) {
+	failing, waiting := listBlockedNodes(all, g.best.Problem)
+	for _, m := range g.members {
+		if slices.Contains(receiverFaults, m.Code) {
+			failing = append(failing, m.node.Name)
+		}
+	}
+
+	g.delayed = slices.DeleteFunc(append(waiting, g.nodes...), func(name string) bool { return slices.Contains(failing, name) })
+	g.nodes = failing
 }
 
 // describeGroups returns a problem or a note for each group.
@@ -113,6 +162,12 @@ func (g *problemGroup) describe(f *Fleet) Problem {
 	p.Nodes = NewNodeSet(g.nodes...)
 	if names := p.Nodes.Names(); !p.isNote() || len(names) < len(f.Nodes) {
 		p.Text = words.List(names) + ": " + p.Text
+	}
+
+	if len(g.delayed) > 0 {
+		clause := "; this also delays " + words.List(NewNodeSet(g.delayed...).Names())
+		p.Text += clause
+		p.Cause += clause
 	}
 	return p
 }

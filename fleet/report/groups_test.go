@@ -30,13 +30,13 @@ func newFaultyNode(code condition.Code, detail string, endpoints ...string) (n N
 	return n
 }
 
-func TestEndpointsOfOneCodeAreCountedOnce(t *testing.T) {
+func TestEachEndpointIsAProblemWithItsOwnNodes(t *testing.T) {
 	f := judgeNodes(
 		newFaultyNode(condition.InputUnreadable, "denied", "/3", "/4", "/5"),
 		newFaultyNode(condition.InputUnreadable, "denied", "/1", "/2", "/3"))
 
-	checkRows(t, f, "warning [a b] /1: denied; /2: denied; /3: denied; and 2 more")
-	if p := f.Problems[0]; p.Count != 5 || p.Endpoint != "" {
+	checkRows(t, f, "warning [b] /1: denied; warning [b] /2: denied; warning [a b] /3: denied; warning [a] /4: denied; warning [a] /5: denied")
+	if p := f.Problems[2]; p.Count != 1 || p.Endpoint != "/3" {
 		t.Errorf("got %+v", p)
 	}
 	if a, b := f.Nodes[0].Details, f.Nodes[1].Details; len(a) != 1 || a[0].Key != b[0].Key {

@@ -2,6 +2,9 @@ package report
 
 import (
 	"cmp"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/prometheus/common/model"
 
@@ -46,4 +49,91 @@ func (j jobCounts) addAll(other jobCounts) {
 // lacksJobs reports whether the part comes from an older version, which ignores Query.ByJob.
 func (p *pagePart) lacksJobs(q Query) bool {
 	return q.ByJob && len(p.Jobs) == 0 && p.Counts != Counts{}
+}
+
+// A Job counts the targets that a node owns, or the files that it reads, with one job label in one component.
+// A file is up if it is open, and a pattern without files is down.
+type Job struct {
+	Counts
+
+	Name      string  `json:"name"`
+	App       string  `json:"app,omitempty"` // NAMESPACE/NAME of the targets' application in Kubernetes
+	Component string  `json:"component"`
+	IsLog     bool    `json:"log,omitempty"`
+	Samples   float64 `json:"samplesPerSecond,omitempty"`
+}
+
+// ListJobs returns the jobs of each node. It returns nil unless all nodes report them.
+func (f *Fleet) ListJobs() []Job { return listJobs(f.Nodes) }
+
+func listJobs(nodes []Node) []Job {
+	list := []Job{}
+	for i := range nodes {
+		if nodes[i].Jobs == nil {
+			return nil
+		}
+		list = append(list, nodes[i].Jobs...)
+	}
+	return list
+}
+
+// reportSeries is the number of series that describe a scrape, such as up.
+const reportSeries = 5
+
+// A jobTable has the sums for each Job without counts.
+type jobTable map[Job]Job
+
+func (t jobTable) add(key Job, health string, samples float64) {
+	sum := cmp.Or(t[key], key)
+	sum.add(health, 1)
+	sum.Samples += samples
+	t[key] = sum
+}
+
+// countJobs returns Node.Jobs.
+func (r *Reporter) countJobs() []Job {
+	table := r.local.countOwned()
+	for _, s := range r.logs.listSources() {
+		key := Job{Name: s.Labels.Get(model.JobLabel), Component: s.Component, IsLog: true}
+		switch {
+		case !s.IsFile:
+		case s.Open:
+			table.add(key, status.Up, 0)
+		case s.IsMissing || s.Err != "":
+			table.add(key, status.Down, 0)
+		default:
+			table.add(key, status.Unknown, 0)
+		}
+	}
+
+	return nonNil(slices.SortedFunc(maps.Values(table), func(a, b Job) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.App, b.App), cmp.Compare(a.Component, b.Component))
+	}))
+}
+
+// countOwned counts the targets that this node owns.
+func (l *localTargets) countOwned() jobTable {
+	view := l.cfg.View.Load()
+	now := l.cfg.Now()
+	isOther := func(t *status.Target) bool { return !isOwnedBy(t, view, l.cfg.Self, now) }
+
+	// The summary is cheaper, but lacks the targets that this node has not scraped yet.
+	summary := l.loadSummary()
+	owned := slices.DeleteFunc(slices.Collect(summary.allTargets), isOther)
+	if len(owned) < summary.load.Owned {
+		owned = slices.DeleteFunc(slices.Collect(l.loadInventory().allTargets), isOther)
+	}
+
+	apps := map[rowKey]string{}
+	for _, t := range owned {
+		apps[rowKey{component: t.Component, key: t.Key}] = ""
+	}
+	l.nameApps(apps)
+
+	table := jobTable{}
+	for _, t := range owned {
+		key := Job{Name: NameJob(t), App: apps[rowKey{component: t.Component, key: t.Key}], Component: t.Component}
+		table.add(key, t.Health, float64(t.Samples+reportSeries)/max(t.Interval, time.Millisecond).Seconds())
+	}
+	return table
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
@@ -100,6 +101,9 @@ type logReporter struct {
 	sources   cachedValue[[]status.Source]
 	localLogs cachedValue[Unread] // see unread.go
 	peerLogs  peerLogs
+
+	mu           sync.Mutex
+	failingSince map[string]time.Time // by name
 }
 
 // listSources returns this node's sources, the worst first. The result is cached for a second, or
@@ -205,7 +209,9 @@ func selectLogs(node string, sources []status.Source, losses []status.Loss, q Lo
 
 		p.Sum.add(newLogSum(s))
 		if len(p.Sources) < q.Limit {
-			p.Sources = append(p.Sources, LogSource{*s, node, state})
+			shown := LogSource{*s, node, state}
+			shown.Labels = status.HideLabels(s.Labels)
+			p.Sources = append(p.Sources, shown)
 		}
 	}
 

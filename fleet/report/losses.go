@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -159,7 +160,7 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 				continue
 			}
 
-			list = append(list, accounting.Finding{
+			sum := accounting.Finding{
 				Kind:      accounting.Discards,
 				Component: q.Component,
 				Unit:      accounting.Unit(q.Units()),
@@ -171,8 +172,41 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 				Response:  findRejectionText(q, reason),
 				Since:     c.Since,
 				Latest:    c.Latest,
-			})
+			}
+
+			isOther := func(r condition.Cause) bool {
+				return r.Subject != reason || r.Latest.Before(c.Since.Add(-sampleInterval))
+			}
+			list = append(list, splitByRejection(sum, slices.DeleteFunc(slices.Clone(q.Rejections), isOther), now)...)
 		}
+	}
+	return list
+}
+
+// splitByRejection returns a finding for each reason that the receiver has given for the losses in sum.
+func splitByRejection(sum accounting.Finding, all condition.Causes, now time.Time) (list []accounting.Finding) {
+	if len(all) == 0 {
+		return []accounting.Finding{sum}
+	}
+
+	// Series that the receiver has rejected are dropped for minutes without a further request.
+	causes := all.ListRecent(now)
+	if len(causes) == 0 {
+		causes = all
+	}
+
+	for _, c := range causes {
+		f := sum
+		f.Response = formatResponse(c.Failure)
+		f.Example = c.Example
+		f.Cause = c.Reason
+
+		if len(all) > 1 {
+			f.Count = min(c.Count, sum.Count) // each response stands for at least one item
+			f.Since = c.Since
+			f.Span = max(now.Sub(c.Since), time.Second)
+		}
+		list = append(list, f)
 	}
 	return list
 }

@@ -59,6 +59,7 @@ type Node struct {
 	Stranded  []Backlog               `json:"stranded,omitempty"` // of absent peers, even if Queues no longer lists them
 	Removed   []string                `json:"removed,omitempty"`  // former peers whose Kubernetes nodes have been deleted
 
+	Jobs []Job       `json:"jobs,omitzero"`  // nil from an older build
 	Down []DownGroup `json:"down,omitempty"` // Load.Failing by job and cause; nil from an older build
 
 	Locality owner.Locality `json:"locality,omitzero"` // the value of its flag
@@ -123,11 +124,13 @@ type Event struct {
 	At    time.Time `json:"at"`
 	Seen  string    `json:"seen"` // the observing node
 	Node  string    `json:"node"` // the affected node
-	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, isolated, returned, conflict, reloaded, refused, skipped, balanced
+	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, isolated, returned, conflict, reloaded, refused, skipped, balanced, problem, resolved
 	Text  string    `json:"text"`
 	Moved int       `json:"moved"`          // number of targets that changed owner; -1: not known
 	Date  time.Time `json:"date,omitzero"`  // effective time of the change of owners
 	Busy  string    `json:"busy,omitempty"` // for the kind balanced: the overloaded node, if known
+
+	Problem string `json:"problem,omitempty"` // equal for the start and the end of a problem
 
 	IsPartial bool `json:"partial,omitempty"` // Moved counts only the targets that Seen has given to Node or taken from it
 }

@@ -33,6 +33,9 @@ const configRejected = "the latest configuration was rejected, and the previous 
 func describeCondition(c condition.Condition) NodeProblem {
 	p := Problem{Code: c.Code, Component: c.Component, Endpoint: c.Endpoint, Status: c.Status, Since: c.Since}
 	p.Cause = formatCause(c.Detail)
+	if c.Endpoint != "" {
+		p.Reason = condition.FindReason(strings.ReplaceAll(c.Detail, c.Endpoint, ""))
+	}
 
 	switch c.Code {
 	case condition.ComponentUnhealthy, condition.WriterBlocked:
@@ -80,7 +83,7 @@ func describeConditions(n *Node) (list []NodeProblem) {
 
 // summariseConditions returns the conditions of a node for its Details and its Notes.
 func summariseConditions(n *Node, now time.Time) (problems []NodeProblem, notes []string) {
-	for _, g := range groupProblems([]Node{*n}, describeConditions) {
+	for _, g := range groupProblems([]Node{*n}, describeConditions, findProblemKey) {
 		if p := g.merge(now); p.isNote() {
 			notes = append(notes, p.Text)
 		} else {

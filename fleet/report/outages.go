@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -42,6 +43,9 @@ type Outage struct {
 	At        time.Time `json:"a"`           // the latest scrape that failed
 	Err       string    `json:"e,omitempty"` // its error
 	Cause     string    `json:"u,omitempty"` // as in status.Target; empty from an older build
+
+	CauseSince time.Time `json:"v,omitzero"` // when Cause last changed; zero: never
+
 	updatedAt time.Time // when this node last observed or received it
 	source    string    // the peer from which it was last received; empty: this node has observed it
 }
@@ -54,7 +58,7 @@ type outageTracker struct {
 	unresolved []rowKey        // keys of known whose exact start is still to be looked up
 	own        []Outage        // outages of clustered targets at the last updateOwned
 	failing    map[rowKey]bool // all owned targets that were down then
-	groups     []DownGroup     // of failing; immutable
+	down       []Outage        // of failing; immutable
 
 	// superseded has the start of each failed scrape of this node whose next slot was another node's.
 	// The View does not keep former owners for long enough to tell. The map is immutable.
@@ -85,6 +89,10 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 		if len(o.unresolved) < maxStartLookups {
 			o.unresolved = append(o.unresolved, key)
 		}
+	}
+
+	if known.Cause != "" && known.Cause != t.Cause && condition.FindReason(known.Cause) != condition.FindReason(t.Cause) {
+		known.CauseSince = t.At
 	}
 
 	known.Job = NameJob(t)
@@ -130,7 +138,7 @@ func (o *outageTracker) updateOwned(scan *outageScan) int {
 		})
 		o.own = o.own[:maxOutages]
 	}
-	o.groups = groupOutages(down)
+	o.down = down
 
 	select {
 	case o.updated <- struct{}{}:

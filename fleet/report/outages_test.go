@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,12 +68,17 @@ func TestFormerFailureDoesNotCountAfterTheViewHasForgottenTheOtherOwner(t *testi
 	})
 }
 
-func TestTargetProblemNamesJobsAndTheCommonError(t *testing.T) {
+func TestEachJobAndCauseIsAProblem(t *testing.T) {
 	f := func(want string, down int, outages ...Outage) {
 		t.Helper()
-		node := Node{Name: "a", Load: Load{Owned: 9, Failing: down}, Down: groupOutages(outages)}
-		if got := listTargetProblems([]Node{node})[0]; got.Text != want || got.Cause != want {
-			t.Errorf("got %+v; want %q", got, want)
+		node := Node{Name: "a", Load: Load{Failing: down}, Down: groupOutages(outages, nil), Jobs: []Job{{Name: "db", Counts: Counts{Up: 7, Down: 2}}}}
+
+		var got []string
+		for _, p := range listTargetProblems([]Node{node}) {
+			got = append(got, p.Text)
+		}
+		if strings.Join(got, "; ") != want {
+			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 	db := Outage{Job: "db", Err: "server returned HTTP status 500 Internal Server Error"}
@@ -80,15 +86,10 @@ func TestTargetProblemNamesJobsAndTheCommonError(t *testing.T) {
 	api2 := Outage{Job: "api", Err: `Get "http://h2/": dial tcp h2:80: connect: connection refused`}
 
 	f("2 of 9 targets down in job db: HTTP 500", 2, db, db)
-	f("3 of 9 targets down in jobs api and db, 2 with: connection refused", 3, db, api1, api2)
-
-	four := []Outage{{Job: "d"}, {Job: "c"}, {Job: "b"}, {Job: "a"}}
-	f("3 of 9 targets down in jobs b, c and d", 3, four[:3]...)
-	f("4 of 9 targets down in 4 jobs", 4, four...)
+	f("1 of 9 targets down in job db: HTTP 500; 2 targets down in job api: connection refused", 3, db, api1, api2)
+	f("1 of 9 targets down in job db: HTTP 401; 1 of 9 targets down in job db: HTTP 500", 2, db, Outage{Job: "db", Cause: "HTTP 401"})
 
 	// Older builds report no groups.
-	f("3 of 9 targets down", 3)
-	f("3 of 9 targets down, 1 of them in job db, 1 with: HTTP 500", 3, db)
-	f("3 of 9 targets down, 2 of them in jobs api and db, 1 with: HTTP 500", 3, db, api1)
-	f("5 of 9 targets down in at least 4 jobs", 5, four...)
+	f("3 targets down", 3)
+	f("1 of 9 targets down in job db: HTTP 500; 2 targets down", 3, db)
 }

@@ -82,6 +82,7 @@ func (s *outageScan) add(t *status.Target) {
 	if isDown && !hasEnded && wasScrapedRecently(t, s.now) {
 		out := Outage{Component: t.Component, Key: t.Key, Job: NameJob(t), At: t.At, Err: t.Err, Cause: t.Cause}
 		out.Since = cmp.Or(known.Since, t.At)
+		out.CauseSince = known.CauseSince
 		s.moved = append(s.moved, out)
 	}
 }

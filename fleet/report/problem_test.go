@@ -81,8 +81,8 @@ func TestOneOutageIsOneProblemInAnyBuild(t *testing.T) {
 	}
 
 	since := now.Add(-time.Minute)
-	f(status.Endpoint{FailingSince: since, Err: "HTTP 503"}, "delayed [a b c] the receiver answered HTTP 503")
-	f(status.Endpoint{FailingSince: since, Err: "HTTP 400", Refused: true}, "lost [a b c] the receiver answered HTTP 400")
+	f(status.Endpoint{FailingSince: since, Err: "HTTP 503"}, "delayed [c] the receiver answered HTTP 503; this also delays a and b")
+	f(status.Endpoint{FailingSince: since, Err: "HTTP 400", Refused: true}, "lost [c] the receiver answered HTTP 400; this also delays a and b")
 }
 
 func TestDropIsJudgedByTheShareOfTheFleet(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
+	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
@@ -74,6 +75,9 @@ type Config struct {
 
 	// Try fetches a target once from this node, and discards the response.
 	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
+
+	// Follow returns this node's part of Why. Like Try, it may send requests to targets.
+	Follow func(context.Context, trail.Query) trail.Report
 
 	Peers func() []Peer                                                       // all known incarnations of nodes
 	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // calls Answer on a peer
@@ -156,6 +160,7 @@ type Reporter struct {
 	delays         *delayTracker
 	stranded       *strandedTracker
 	timeline       *timeline
+	problemLog     problemLog
 
 	earlier savedHistory // of the previous process
 	started time.Time
@@ -163,6 +168,7 @@ type Reporter struct {
 
 	lastCheck  *cell.Cell[checkResult] // set by Run
 	nodes      cachedValue[pollResult[Node]]
+	jobs       cachedValue[[]Job]
 	signals    cachedValue[Signals]
 	eventLists cachedValue[[][]Event] // events of each node
 	refresh    chan struct{}          // signals Run to poll the nodes again
@@ -231,6 +237,13 @@ func (r *Reporter) createParts() {
 
 // Node returns the status of this node.
 func (r *Reporter) Node() Node {
+	n := r.describeSelf()
+	n.Jobs = r.jobs.getThrottled(r.cfg.Now(), cacheTTL, r.countJobs)
+	return n
+}
+
+// describeSelf returns the status of this node without its jobs, and records its problems as events.
+func (r *Reporter) describeSelf() Node {
 	n := Node{Name: r.cfg.Self}
 	if r.cfg.Describe != nil {
 		n = r.cfg.Describe()
@@ -247,7 +260,7 @@ func (r *Reporter) Node() Node {
 	n.Targets = r.local.markPartial(inv.digests())
 	n.Conditions = slices.Concat(n.Conditions, listLoopbackNotes(inv, r.poller.listPeers()))
 	inv.copyLoadTo(&n.Load)
-	n.Down = r.outages.groupFailing()
+	n.Down = r.local.groupFailing()
 	n.Events = r.timeline.listRecentEvents(r.cfg.Now())
 	n.Removed = r.listRemovedNodes()
 
@@ -262,6 +275,8 @@ func (r *Reporter) Node() Node {
 	if n.Skew == nil {
 		n.Skew = map[string]float64{}
 	}
+
+	r.recordProblems(n)
 	return n
 }
 
@@ -272,6 +287,8 @@ func (r *Reporter) addProblems(n *Node, now time.Time) {
 	r.delays.setStarts(delivery)
 
 	n.Conditions = slices.Concat(n.Conditions, parseNotes(n.Notes))
+	n.Conditions = mergeDiskFaults(n.Conditions, n.Queues)
+	n.Conditions = r.logs.splitLogFaults(n.Conditions)
 	summaries, notes := summariseConditions(n, now)
 	n.Notes = notes
 
@@ -364,7 +381,7 @@ func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
 // Events returns the merged events of all nodes, oldest first.
 func (r *Reporter) Events(ctx context.Context) []Event {
 	lists := r.eventLists.get(r.cfg.Now(), cacheTTL, func() [][]Event {
-		return pollAll(detachContext(ctx), r.poller, request{Want: wantEvents}, r.timeline.listEvents).values()
+		return pollAll(detachContext(ctx), r.poller, request{Want: wantEvents}, r.listLocalEvents).values()
 	})
 	return mergeEvents(lists...)
 }

@@ -45,6 +45,7 @@ var (
 // rules has the rule for each code. A test compares it with the table in docs/data-flow.md.
 var rules = map[condition.Code]rule{
 	condition.TargetsDown:          {SeverityWarning, AboutTargets, runbookTargetsDown, nil},
+	condition.JobLost:              {SeverityWarning, AboutTargets, runbookJobLost, nil},
 	condition.TargetsUnowned:       {SeverityLost, AboutCluster, runbookUnowned, nil},
 	condition.TargetsMultiplyOwned: {SeverityWarning, AboutCluster, runbookMultiplyOwned, nil},
 	condition.TargetsDiffer:        {SeverityWarning, AboutCluster, runbookNodesDisagree, nil},
@@ -96,6 +97,7 @@ var rules = map[condition.Code]rule{
 	condition.NodeGone:           {SeverityWarning, AboutCluster, runbookDeadNode, nil},
 	condition.NodeSilent:         {SeverityWarning, AboutCluster, runbookSilent, nil},
 	condition.NodeFault:          {SeverityWarning, AboutCluster, runbookNodeFault, nil},
+	condition.DiskFailing:        {SeverityWarning, AboutCluster, runbookDisk, nil},
 	condition.NodeWithdrawn:      {SeverityWarning, AboutCluster, runbookMembership, nil},
 	condition.CPUShortage:        {SeverityWarning, AboutCluster, runbookCPUShortage, nil},
 	condition.NameConflict:       {SeverityWarning, AboutCluster, runbookMembership, nil},

@@ -23,7 +23,7 @@ const (
 func (r *Reporter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.runRefreshLoop(ctx) })
-	wg.Go(func() { r.outageExchange.shareOutages(ctx, r.scanTargets) })
+	wg.Go(func() { r.outageExchange.shareOutages(ctx, r.scanFaults) })
 	wg.Go(func() { r.outageExchange.announceRecoveries(ctx, r.scanTargets) })
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
 	wg.Go(func() { r.followNeighbour(ctx) })
@@ -78,6 +78,12 @@ func (r *Reporter) runRefreshLoop(ctx context.Context) {
 func (r *Reporter) scanTargets() {
 	r.dropInventories(r.cfg.Now())
 	r.local.loadSummary()
+}
+
+// scanFaults is like scanTargets, and also records the problems that nobody has asked for.
+func (r *Reporter) scanFaults() {
+	r.scanTargets()
+	r.describeSelf()
 }
 
 // dropInventories frees the complete lists of targets that have not been used recently.

@@ -6,6 +6,8 @@ const (
 	runbookCPUShortage      = "runbooks#a-node-is-short-of-cpu-time"
 	runbookDataFails        = "runbooks#divvydatafails"
 	runbookDeadNode         = "runbooks#a-node-has-died"
+	runbookDisk             = "runbooks#divvydiskrefuses"
+	runbookJobLost          = "runbooks#a-job-has-vanished"
 	runbookDrift            = "runbooks#divvyclusterconfigurationdrift"
 	runbookDuplicated       = "runbooks#several-nodes-send-the-same-series"
 	runbookInputInvalid     = "runbooks#an-input-is-invalid"

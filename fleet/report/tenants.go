@@ -22,7 +22,7 @@ func DescribeFailingTenants(f *status.FailingTenants) string {
 
 // summariseFailingTenants is like DescribeFailingTenants, and short enough for Problem.Cause.
 func summariseFailingTenants(f *status.FailingTenants) string {
-	return formatFailingTenants(f, min(1, len(f.First)), summariseTenantError)
+	return formatFailingTenants(f, len(f.First), summariseTenantError)
 }
 
 func summariseTenantError(t status.TenantFailure) string {

@@ -40,7 +40,7 @@ func TestFailingTenantsAreOneProblem(t *testing.T) {
 		const others = "; others are delivered"
 		const list = `"x" (500 Internal Server Error: no), the default tenant (429 Too Many Requests) and 2 more`
 		p := problems[0]
-		if !strings.HasSuffix(p.Text, summary+list+others) || p.Cause != summary+`"x" (HTTP 500) and 3 more`+others {
+		if !strings.HasSuffix(p.Text, summary+list+others) || p.Cause != summary+`"x" (HTTP 500), the default tenant (HTTP 429) and 2 more`+others {
 			t.Errorf("%s: the text is %q, and the cause %q", name, p.Text, p.Cause)
 		}
 		if !p.Since.Equal(start) || p.Runbook != runbookTenantsFail {

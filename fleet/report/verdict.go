@@ -24,9 +24,7 @@ func (f *Fleet) addToVerdict(list ...Problem) {
 	}
 }
 
-// listProblems returns the problems and notes of a fleet by severity. Within one severity, the order is:
-// targets that are not scraped exactly once, dead or silent nodes, their backlogs, targets that are
-// down, the problems of nodes by component, and configuration drift.
+// listProblems returns the problems and notes of a fleet by severity, and within one severity the newest first.
 func listProblems(f *Fleet, duplicates ...Problem) []Problem {
 	absences := mergeBacklogProblems(listAbsenceProblems(f), f.Backlogs)
 	markLosses(absences, f.Backlogs)
@@ -55,7 +53,10 @@ func listProblems(f *Fleet, duplicates ...Problem) []Problem {
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b Problem) int { return a.Severity.rank() - b.Severity.rank() })
+	slices.SortStableFunc(all, func(a, b Problem) int {
+		byAge := cmp.Or(b.Since, f.At).Compare(cmp.Or(a.Since, f.At))
+		return cmp.Or(a.Severity.rank()-b.Severity.rank(), byAge)
+	})
 	return nonNil(all)
 }
 

@@ -96,7 +96,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		down := Problem{
 			Text: text, About: AboutTargets, Severity: SeverityWarning, Cause: text,
 			Since: began.UTC(), Nodes: NewNodeSet("a", "b", "c"), Runbook: runbookTargetsDown,
-			Code: condition.TargetsDown, Count: 11,
+			Code: condition.TargetsDown, Count: 11, Job: "j", Reason: "connection refused",
 		}
 		check(down)
 

@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/coverage"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
+	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -48,6 +49,7 @@ import (
 //	{"want":"config"}               configdiff.Block
 //	{"want":"local-logs"}           Unread
 //	{"want":"fingerprints",…}       []fingerprint.Set
+//	{"want":"why","why":…}          trail.Report
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -63,6 +65,7 @@ type request struct {
 	Balance accounting.Query   `json:"balance,omitzero"`
 	Volume  volume.Query       `json:"volume,omitzero"`
 	Tap     tap.Request        `json:"tap,omitzero"`
+	Why     trail.Query        `json:"why,omitzero"`
 	Limit   int                `json:"limit,omitempty"`
 	Survey  volume.SurveyQuery `json:"survey,omitzero"`
 
@@ -97,6 +100,7 @@ const (
 	wantTap     = "tap"
 	wantSeries  = "series"
 	wantConfig  = "config"
+	wantWhy     = "why"
 
 	wantLocalLogs = "local-logs"
 	wantRecovered = "recovered"
@@ -219,7 +223,7 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 	case wantPast:
 		return r.readTargetHistory(req), nil
 	case wantEvents:
-		return nonNil(r.timeline.listEvents()), nil
+		return r.listLocalEvents(), nil
 	case wantHistory:
 		return r.listLocalHistories(), nil
 	case wantOutages:
@@ -238,6 +242,8 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		return r.logs.buildLocalPage(*req.Logs), nil
 	case wantTrial:
 		return r.trials.tryHere(ctx, req), nil
+	case wantWhy:
+		return r.followHere(ctx, req.Why), nil
 	case wantBrief:
 		return r.briefs.buildBrief(), nil
 	case wantBook:

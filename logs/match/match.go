@@ -31,6 +31,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // The target labels that select files.
@@ -70,6 +71,8 @@ type Found struct {
 
 	// Unreadable has the reason for each path that cannot be searched and is not excluded.
 	Unreadable map[string]string
+
+	Unmatched []status.Source // the patterns that match no file
 }
 
 // Expand returns the files that match c.
@@ -93,8 +96,13 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 		search.pattern = pattern
 		search.exclude = exclude
 
+		paths := search.findFiles(pattern)
+		if len(paths) == 0 {
+			out.Unmatched = append(out.Unmatched, describeUnmatched(t))
+		}
+
 		b := labels.NewBuilder(t)
-		for _, path := range search.findFiles(pattern) {
+		for _, path := range paths {
 			isExcluded := exclude != "" && doublestar.PathMatchUnvalidated(exclude, path)
 			if isExcluded || c.isOld(path, now) {
 				continue

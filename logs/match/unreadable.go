@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/bmatcuk/doublestar/v4"
+	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/lasting"
@@ -57,6 +58,17 @@ func (c Config) listLastingFaults(previous, current Found) []condition.Condition
 		return nil
 	}
 	return lasting.Convert(current.Unreadable)
+}
+
+// describeUnmatched returns the source for a target whose pattern matches no file.
+func describeUnmatched(t telemetry.Target) status.Source {
+	return status.Source{
+		Name:      telemetry.Text(t.Get(Path)),
+		Skipped:   "the pattern matches no file",
+		Labels:    t.MatchLabels(true, model.JobLabel),
+		IsFile:    true,
+		IsMissing: true,
+	}
 }
 
 // FailingSources returns a source for each path that the last scan could not search.

@@ -1,11 +1,14 @@
 package push
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -35,13 +38,19 @@ func findHighestCardinality(list iter.Seq[*logs.Stream]) (name string, values in
 	return name, values
 }
 
-// checkCardinality logs the label with the most values, unless it was logged last time.
+// checkCardinality reports the label with the most values, and logs it unless it was logged last time.
 func (c *streamCache) checkCardinality() {
 	c.mu.Lock()
 	known := c.known.Keys()
 	c.mu.Unlock()
 
 	name, values := findHighestCardinality(slices.Values(known))
+
+	// Many files, or many labels with few values each, are normal for a large node.
+	if name != "filename" && values > manyStreams/2 {
+		reason := fmt.Sprintf("the label %s has %d values, each with its own stream; send it as structured metadata", name, values)
+		c.ledger.SetNotice(accounting.Finding{Kind: accounting.Grows, Count: int64(values), Reason: reason}, cache.Period)
+	}
 
 	c.mu.Lock()
 	isNew := c.warnedLabel != name

@@ -15,6 +15,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -40,6 +41,7 @@ type stream struct {
 // Its size is bounded, because a label may have a different value for each line.
 type streamCache struct {
 	log     *slog.Logger
+	ledger  *accounting.Ledger // may be nil
 	tenants *tenantSet
 	births  writer.BirthLog
 

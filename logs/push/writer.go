@@ -54,6 +54,7 @@ func New(cfg Config) (*Writer, error) {
 
 	w := &Writer{cfg: cfg, traffic: new(volume.Traffic)}
 	w.streams.log = cfg.Log
+	w.streams.ledger = cfg.Flow.Ledger()
 	w.streams.tenants = &w.tenants
 	w.encoders.New = func() any { return &encoder{} }
 	w.metrics = newMetrics(w)

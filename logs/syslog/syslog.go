@@ -34,6 +34,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/logs/logsource"
 	"github.com/divvy-collector/divvy/internal/logs/tiebreak"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/logs"
@@ -234,6 +235,13 @@ func (in *batchBuilder) releaseTable() {
 	}
 }
 
+// noteUnparsed makes the status say that messages have another format.
+func (l *Listener) noteUnparsed() {
+	const remedy = ", and are forwarded unparsed: set syslog_format to the format of the senders"
+	detail := "some messages are not " + string(l.cfg.Format.Kind) + remedy
+	l.cfg.Flow.Ledger().Conditions().Record(condition.Condition{Code: condition.Remark, Detail: detail})
+}
+
 // addMessage parses a message and adds its line, which is a slice of b, to the batch.
 func (in *batchBuilder) addMessage(b []byte, truncated bool) {
 	l := in.listener
@@ -250,6 +258,7 @@ func (in *batchBuilder) addMessage(b []byte, truncated bool) {
 		problem = problemNotParsed
 		m.Text = b
 		l.cfg.Metrics.errors.Inc()
+		l.noteUnparsed()
 	}
 	if truncated {
 		problem = problemTruncated

@@ -1,6 +1,7 @@
 package relabel
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -22,18 +23,17 @@ type liveDisplay struct {
 	lines map[telemetry.Handle]string
 }
 
-// syncWatched enables the display if the feed is watched, and disables and clears it otherwise. It
-// reports whether it has just enabled it, in which case the series must be resolved again.
-func (d *liveDisplay) syncWatched() bool {
+// syncWatched enables the display if the feed is watched, and disables and clears it otherwise.
+func (d *liveDisplay) syncWatched() {
 	watched := d.feed.Watched()
 	if watched == d.enabled.Load() {
-		return false
+		return
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if watched == d.enabled.Load() {
-		return false // another goroutine was faster
+		return // another goroutine was faster
 	}
 
 	d.lines = nil
@@ -41,7 +41,6 @@ func (d *liveDisplay) syncWatched() bool {
 		d.lines = map[telemetry.Handle]string{}
 	}
 	d.enabled.Store(watched)
-	return watched
 }
 
 // recordSeries stores the line for a handle. The line can stay when the series ends, because it is
@@ -66,6 +65,13 @@ func (d *liveDisplay) recordSeries(h telemetry.Handle, before, after telemetry.L
 func (d *liveDisplay) publishDropped(before telemetry.Labels) {
 	if d.enabled.Load() {
 		d.feed.Publish(func() string { return before.String() + " => dropped" })
+	}
+}
+
+// publishDroppedLater is like publishDropped for a series that has passed the rules.
+func (d *liveDisplay) publishDroppedLater(before, after telemetry.Labels) {
+	if d.enabled.Load() {
+		d.feed.Publish(func() string { return fmt.Sprintf("%s => %s (no later component keeps it)", before, after) })
 	}
 }
 

@@ -11,7 +11,7 @@
 // series again (revision.go). Old handles that they still hold belong to the sink that issued them:
 // they are released there, and their staleness markers go there.
 //
-// The package normally stores no labels. When live debugging starts, the epoch changes, and the
+// The package normally stores no labels. For each reader of live debugging the epoch changes, and the
 // liveDisplay records the labels as the series are resolved again.
 //
 // Invariant: each sink gets one release for each hold that Resolve has acquired in it.
@@ -161,7 +161,9 @@ func (r *Rules) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry
 
 	h := next.Resolve(lset, md)
 	if h == telemetry.Dropped {
-		return r.dropSeries(before)
+		r.metrics.processed.Inc()
+		r.display.publishDroppedLater(before, lset)
+		return h
 	}
 
 	r.holds.addHold(h, next)
@@ -207,7 +209,9 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 // sinks to the head of the chain, so that they get b once.
 func (r *Rules) forwardBatch(b *telemetry.Batch) (end telemetry.Sink, err error) {
 	start := time.Now()
-	if r.display.syncWatched() {
+	hasNewWatcher := r.display.feed.TakeNewWatcher()
+	r.display.syncWatched()
+	if hasNewWatcher {
 		r.invalidateHandles()
 	}
 

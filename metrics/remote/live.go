@@ -6,6 +6,21 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
+// revealDropped makes the sources resolve their series again if there are rules, because a dropped series is
+// published only then.
+func (w *Writer) revealDropped() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	next := *w.state.Load()
+	for _, rules := range next.current.variants {
+		if len(rules) > 0 {
+			next.epoch = telemetry.NextEpoch()
+		}
+	}
+	w.state.Store(&next)
+}
+
 // publishLiveLocked sends the samples of b to the live debugging feed as the first endpoint
 // receives them: with external labels and after its rules. The caller must hold the read locks of
 // st.

@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // Cut splits records into series, usually with one sample each.
@@ -98,4 +99,10 @@ func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 			e.metrics.countFailed(r.Counts, reason)
 		}
 	}
+}
+
+// IsRejected reports whether the receiver of the nth endpoint is known to reject a series with these final labels.
+func (w *Writer) IsRejected(n int, series telemetry.Labels, tenant string) bool {
+	endpoints := w.state.Load().endpoints
+	return n < len(endpoints) && endpoints[n].IsRejected(wire.HashLabels(series)^hashTenant(tenant))
 }

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -83,7 +84,9 @@ func (t *failureTracker) summarise(now time.Time) *status.FailingTenants {
 	if len(names) == 0 || !t.areOthersDeliveredLocked(names) {
 		return nil
 	}
-	slices.Sort(names)
+	slices.SortFunc(names, func(a, b string) int {
+		return cmp.Or(t.failing[b].since.Compare(t.failing[a].since), cmp.Compare(a, b))
+	})
 
 	summary := &status.FailingTenants{Count: len(names), Since: now}
 	for i, name := range names {
@@ -93,7 +96,8 @@ func (t *failureTracker) summarise(now time.Time) *status.FailingTenants {
 		}
 		if i < status.MaxNamedFailures {
 			f.cause.Detail = status.HidePasswords(f.cause.Detail)
-			summary.First = append(summary.First, status.TenantFailure{Name: name, Err: status.HidePasswords(f.text), Failure: f.cause})
+			failure := status.TenantFailure{Name: name, Err: status.HidePasswords(f.text), Since: f.since, Failure: f.cause}
+			summary.First = append(summary.First, failure)
 		}
 	}
 	return summary

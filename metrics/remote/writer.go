@@ -175,6 +175,9 @@ func (w *Writer) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetr
 	if created {
 		w.metrics.created.Inc()
 	}
+	if h == telemetry.Dropped {
+		w.cfg.Live.Publish(func() string { return lset.String() + " => dropped" })
+	}
 	return h
 }
 
@@ -192,6 +195,10 @@ func (w *Writer) Epoch() telemetry.Epoch { return w.state.Load().epoch }
 // Append encodes b into the open block of its lane at every endpoint. An endpoint whose buffer is
 // full drops the batch and counts it. Append returns an error if no endpoint accepts the batch.
 func (w *Writer) Append(b *telemetry.Batch) error {
+	if w.cfg.Live.TakeNewWatcher() {
+		w.revealDropped()
+	}
+
 	st := w.state.Load()
 	if st.current.table.Torn() {
 		w.replaceGeneration(st)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/prometheus/common/model"
+
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
@@ -12,9 +14,11 @@ import (
 // their number is rarely known.
 func (s *settings) recordInLedger(id *identity, r *walk.Result) {
 	ledger := s.cfg.Flow.Ledger()
+	newFailure := func(text string) accounting.Failure {
+		return accounting.Failure{Error: text, Example: id.Shown, Subject: id.shown.Get(model.JobLabel)}
+	}
 	fail := func(samples int, format string, args ...any) {
-		failure := accounting.Failure{Error: fmt.Sprintf(format, args...), Example: id.Shown}
-		ledger.AddFailed(accounting.Samples, samples, failure)
+		ledger.AddFailed(accounting.Samples, samples, newFailure(fmt.Sprintf(format, args...)))
 	}
 
 	counts := accounting.Counts{Out: int64(r.Forwarded + r.DroppedLater), Dropped: int64(r.Dropped)}
@@ -35,7 +39,7 @@ func (s *settings) recordInLedger(id *identity, r *walk.Result) {
 	}
 
 	if c := r.Collision; c != nil {
-		cmp.Or(c.Ledger, ledger).AddFailed(accounting.Samples, r.Duplicates, accounting.Failure{Error: c.Reason, Example: id.Shown})
+		cmp.Or(c.Ledger, ledger).AddFailed(accounting.Samples, r.Duplicates, newFailure(c.Reason))
 		if c.Ledger != nil { // a later component has lost them
 			ledger.AddForwarded(accounting.Samples, r.Duplicates, nil)
 		}

@@ -1,32 +1,81 @@
 package scrape
 
 import (
+	"context"
+	"errors"
+	"iter"
 	"net/http"
+
+	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // NewProbe returns the settings with which a target is fetched, or nil if the pool does not list
 // it or only this node can reach it.
 func (p *Pool) NewProbe(key owner.Key) *probe.Target {
+	set, id := p.findIdentity(key)
+	if id == nil || id.localNode != "" {
+		return nil
+	}
+	return set.newProbe(id)
+}
+
+// findIdentity returns a listed target with the current settings, or nil.
+func (p *Pool) findIdentity(key owner.Key) (*settings, *identity) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	e, ok := p.inventory.list.find(key)
-	if !ok || e.isLocal {
-		return nil
+	if !ok {
+		return nil, nil
 	}
+	return p.set, e.buildIdentity(p.set)
+}
 
-	set := p.set
-	id := e.buildIdentity(set)
-	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
+func (s *settings) newProbe(id *identity) *probe.Target {
+	proxy := s.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
 		URL:     id.url,
-		Header:  http.Header{"Accept": set.accept, "User-Agent": {userAgent}},
+		Header:  http.Header{"Accept": s.accept, "User-Agent": {userAgent}},
 		Timeout: id.Timeout,
-		Client:  set.client,
-		Dial:    set.cfg.Dial,
+		Client:  s.client,
+		Dial:    s.cfg.Dial,
 		Proxy:   proxy.Proxy(),
 	}
+}
+
+// ReadSeries fetches a target outside its schedule, and returns its series. It produces no samples.
+func (p *Pool) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], error) {
+	set, id := p.findIdentity(key)
+	if id == nil {
+		return nil, errors.New("the target has just been removed")
+	}
+
+	body, contentType, err := set.newProbe(id).ReadPage(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	visit := walk.Visit{Rules: &set.cfg.Rules, Target: &id.Target}
+	visit.Page.ContentType = contentType
+	return visit.ListSeries(body), nil
+}
+
+// ListSinkRules returns the rules of the pool's sink, if that relabels.
+func (p *Pool) ListSinkRules() (rules []*relabel.Config) {
+	p.mu.Lock()
+	sink := p.sink
+	p.mu.Unlock()
+
+	if lister, ok := sink.(interface {
+		ListRules() ([]*relabel.Config, *accounting.Ledger)
+	}); ok {
+		rules, _ = lister.ListRules()
+	}
+	return rules
 }

@@ -93,7 +93,13 @@ func (r *reporter) sendAndCount(
 	}
 
 	r.sent[request.Signal].Add(ctx, int64(request.Items-rejected), describeDestination(id, to))
-	return otel.Reply{Rejected: rejected}
+
+	reply := otel.Reply{Rejected: rejected}
+	if rejected > 0 {
+		reply.Code = "partial_success"
+		reply.Text = truncateText(partial.text)
+	}
+	return reply
 }
 
 // describeDestination returns the attributes of the sent items.

@@ -300,3 +300,26 @@ func findQuotedLiteral(expr ast.Expr, message string) ast.Node {
 	}
 	return nil
 }
+
+// A BlockIndex selects one of the nested blocks whose names begin with Name, such as the second stage.
+type BlockIndex struct {
+	Name  string
+	Index int
+}
+
+// LocateBlock returns the file and line of a block in n. It skips the elements of path that do not exist.
+func (n *Node) LocateBlock(path ...BlockIndex) string {
+	b := n.Block
+	for _, step := range path {
+		same := slices.DeleteFunc(slices.Clone(b.Body), func(stmt ast.Stmt) bool {
+			inner, ok := stmt.(*ast.BlockStmt)
+			return !ok || inner.Name[0] != step.Name
+		})
+		if step.Index < len(same) {
+			b = same[step.Index].(*ast.BlockStmt)
+		}
+	}
+
+	position := ast.StartPos(b).Position()
+	return fmt.Sprintf("%s:%d", position.Filename, position.Line)
+}

@@ -81,14 +81,19 @@ func (f *Flow) Count() int64 {
 
 // A Feed distributes the live debugging lines of one component.
 type Feed struct {
-	watchers     atomic.Pointer[[]*Watcher] // copy-on-write; nil: no watchers
-	initialState atomic.Pointer[func(publish func(line string))]
+	watchers      atomic.Pointer[[]*Watcher] // copy-on-write; nil: no watchers
+	initialState  atomic.Pointer[func(publish func(line string))]
+	hasNewWatcher atomic.Bool
 
 	mu sync.Mutex // held while watchers is replaced
 }
 
 // Watched reports whether f has a watcher.
 func (f *Feed) Watched() bool { return f != nil && f.watchers.Load() != nil }
+
+// TakeNewWatcher reports whether a watcher has come since the last call. It is for components that publish
+// some items only once.
+func (f *Feed) TakeNewWatcher() bool { return f.Watched() && f.hasNewWatcher.Swap(false) }
 
 // Publish sends a line to each watcher, with that watcher's probability. line is called at most once,
 // and only if a watcher is selected.
@@ -172,6 +177,7 @@ func (f *Feed) addWatcher(w *Watcher) *Watcher {
 		list = append(list, *old...)
 	}
 	f.watchers.Store(&list)
+	f.hasNewWatcher.Store(true)
 	f.mu.Unlock()
 
 	if initialState := f.initialState.Load(); initialState != nil {

@@ -3,6 +3,8 @@ package status
 import (
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // A Source is an input that a component reads log lines from: a file, a container, a journal or a
@@ -17,6 +19,10 @@ type Source struct {
 	Bytes     int64         `json:"bytes"`             // waiting to be forwarded, if known
 	Err       string        `json:"error,omitempty"`   // why lines are not read or forwarded
 	Skipped   string        `json:"skipped,omitempty"` // why the source is deliberately not read
+
+	Labels    telemetry.Labels `json:"labels,omitzero"`   // of its lines, if they are known
+	IsFile    bool             `json:"file,omitempty"`    // Name is a path or a pattern
+	IsMissing bool             `json:"missing,omitempty"` // no file has that path, or matches that pattern
 }
 
 // LateSource is how long lines may wait to be read before their source is behind.

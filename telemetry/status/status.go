@@ -148,6 +148,12 @@ type Endpoint struct {
 	LastFailure string            `json:"lastFailure,omitempty"`
 	Failure     condition.Failure `json:"failure,omitzero"` // the same as a value; zero from an older build
 
+	// Rejections has the recent reasons for which the receiver has rejected items. A Subject is a key of
+	// Dropped, and a Count is a number of responses.
+	Rejections condition.Causes `json:"rejections,omitempty"`
+
+	DiskFault condition.Condition `json:"diskFault,omitzero"` // a current or recent error of the queue's disk
+
 	Waited time.Duration `json:"waited,omitempty"` // see Delay; 0: no item waits, or the node does not report it
 
 	FailingSince time.Time `json:"failingSince,omitzero"` // since when no request has been accepted; zero: the last one was
@@ -211,7 +217,7 @@ func (e Endpoint) Units() string {
 	return e.Unit
 }
 
-// Delay returns how long the oldest undelivered item has been queued. Unlike Lag, it does not depend
+// Delay returns how long the oldest undelivered item has been due. Unlike Lag, it does not depend
 // on the item's timestamp, unless the time of queuing is unknown.
 func (e Endpoint) Delay() time.Duration {
 	if e.Waited > 0 {

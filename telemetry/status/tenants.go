@@ -14,7 +14,7 @@ const MaxNamedFailures = 3
 type FailingTenants struct {
 	Count int             `json:"count"`
 	Since time.Time       `json:"since"` // the start of the oldest failure
-	First []TenantFailure `json:"first"` // at most MaxNamedFailures, by name
+	First []TenantFailure `json:"first"` // at most MaxNamedFailures, the newest first
 }
 
 // A TenantFailure is the last error of a tenant.
@@ -22,5 +22,6 @@ type TenantFailure struct {
 	Name string `json:"name"` // empty: the samples without a tenant
 	Err  string `json:"error"`
 
+	Since   time.Time         `json:"since,omitzero"`
 	Failure condition.Failure `json:"failure,omitzero"` // Err as a value; zero from an older build
 }

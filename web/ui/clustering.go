@@ -41,7 +41,8 @@ func (u *UI) clusteringModel(r *http.Request) (any, error) {
 
 	l := newPageURL(r)
 	f := u.cfg.Fleet.Fleet(r.Context())
-	v := newClusteringView(f, u.cfg.Fleet.Events(r.Context()))
+	isAboutProblem := func(e report.Event) bool { return e.Problem != "" }
+	v := newClusteringView(f, slices.DeleteFunc(u.cfg.Fleet.Events(r.Context()), isAboutProblem))
 	v.Backlogs = newBacklogList(l, f.Backlogs)
 	if l.Get("all") == "" {
 		v.All = l.With("all", "yes")
@@ -319,7 +320,7 @@ func nodeViews(f report.Fleet) []nodeView {
 			}
 		}
 
-		v.Hash = n.Config.Hash[:min(7, len(n.Config.Hash))]
+		v.Hash = n.Config.Hash[:min(8, len(n.Config.Hash))] // as many digits as --expect-config needs
 		v.Drifts = drifts(n)
 		views = append(views, v)
 	}

@@ -71,9 +71,9 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 
 	all := u.cfg.Pipeline.Components()
 	u.incidents.recordHealth(all, u.cfg.Now())
-	p := newComponentPage(c, all)
-	p.Fleet = fleetPages(u.cfg.Pipeline.FindKind(id))
 	problems := indexProblems(u.listProblems(r.Context()))
+	p := newComponentPage(c, markProblems(all, problems))
+	p.Fleet = fleetPages(u.cfg.Pipeline.FindKind(id))
 	p.Severity = problems[id].Severity
 	if row := newComponentRow(c).addProblem(problems); row.State != p.State {
 		p.State = row.State

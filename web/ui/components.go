@@ -56,7 +56,7 @@ func newComponentRow(c pipeline.ComponentState) componentRow {
 		Module:  cmp.Or(c.ModuleID, rootModule),
 		State:   describeHealth(c),
 		Message: c.Health.Message,
-		Since:   c.Health.Since,
+		Since:   cmp.Or(c.UnhealthySince, c.Health.Since),
 	}
 }
 

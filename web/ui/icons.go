@@ -19,6 +19,7 @@ var iconPaths = map[string]string{
 	"logs":       "M3 1.75h6.5L13 5.25v9H3zM5.5 8h5M5.5 11h5",
 	"delivery":   "M14.25 1.75l-12.5 5l5 2.5l2.5 5zM6.75 9.25l3.5-3.5",
 	"volume":     "M2 14h12M4 11.5V8M8 11.5v-9M12 11.5v-6",
+	"why":        "M7 2a5 5 0 1 0 0 10a5 5 0 1 0 0-10zM10.5 10.5L14 14",
 	"relabel":    "M5.5 1.75h5M6.5 1.75V6l-4 7.25l.5 1h10l.5-1l-4-7.25V1.75M4.5 10h7",
 
 	// Signals, by unit.

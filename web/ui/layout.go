@@ -37,6 +37,7 @@ func navLinks() []navLink {
 		{"logs", "/logs", "Logs"},
 		{"delivery", "/delivery", "Delivery"},
 		{"volume", "/volume", "Volume"},
+		{"why", "/why", "Why"},
 		{"relabel", "/relabel", "Try rules"},
 	}
 }

@@ -68,10 +68,11 @@ func (p graphPage) listStages() []graphStage {
 }
 
 // listEssential returns the indices of the nodes that always get their own box: the writers, and the
-// components that are not healthy.
+// components that are not healthy or drop data.
 func (p graphPage) listEssential() (list []int) {
 	for i, stage := range p.listStages() {
-		if stage == stageWriter || p.Nodes[i].State != healthyState {
+		dropsData := stage == stageProcessor && p.Nodes[i].Loss != ""
+		if stage == stageWriter || p.Nodes[i].State != healthyState || dropsData {
 			list = append(list, i)
 		}
 	}

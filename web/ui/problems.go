@@ -100,16 +100,16 @@ func findProblemPath(p report.Problem) string {
 // A problemList holds problems, the worst first.
 type problemList struct {
 	Count int
-	First []report.Problem // may be truncated
+	First []report.Problem // may be folded and truncated
+	More  int              // the number of omitted rows
 }
 
 // newProblemList returns a list that shows at most limit problems.
 func newProblemList(all []report.Problem, limit int) problemList {
-	return problemList{len(all), all[:min(len(all), limit)]}
+	rows := report.FoldProblems(all)
+	shown := min(len(rows), limit)
+	return problemList{Count: len(all), First: rows[:shown], More: len(rows) - shown}
 }
-
-// More returns the number of omitted problems.
-func (l problemList) More() int { return l.Count - len(l.First) }
 
 // Severity returns the worst severity. The list must not be empty.
 func (l problemList) Severity() report.Severity { return l.First[0].Severity }
@@ -153,6 +153,7 @@ func markProblems(all []pipeline.ComponentState, worst map[string]report.Problem
 		if p, ok := worst[c.ID]; ok {
 			marked[i].Health.State = component.Unhealthy
 			marked[i].Health.Message = p.Cause
+			marked[i].Health.Since = cmp.Or(p.Since, c.UnhealthySince, c.Health.Since)
 		}
 	}
 	return marked

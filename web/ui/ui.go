@@ -98,6 +98,7 @@ func (u *UI) pageRoutes() []pageRoute {
 		{"/remote-write", "delivery", "delivery", u.deliveryModel},
 		{"/logs", "logs", "logs", u.logsModel},
 		{"/volume", "volume", "volume", u.volumeModel},
+		{"/why", "why", "why", u.whyModel},
 		{"/docs/{page...}", "manual", "", u.manualModel},
 	}
 }

@@ -109,7 +109,7 @@ func awaitProblems(j judgement) string {
 
 	var subjects []string
 	for _, p := range problems {
-		subjects = append(subjects, cmp.Or(p.Component, p.About, report.AboutCluster))
+		subjects = append(subjects, cmp.Or(p.Component, p.App, p.Job, p.About, report.AboutCluster))
 	}
 
 	slices.Sort(subjects)

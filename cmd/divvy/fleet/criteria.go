@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/fleet/baseline"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // criteria are the requirements of divvy fleet status for a fleet. With the zero value, any problem
@@ -21,6 +22,7 @@ type criteria struct {
 	baseline *report.Fleet   // nil: all problems are new
 	lowest   report.Severity // that fails; empty: a warning
 	config   string          // start of the hash that all nodes must run
+	removed  []string        // jobs and components that may vanish
 	settle   time.Duration   // for which each node must have served with its configuration
 }
 
@@ -37,7 +39,7 @@ func (c criteria) judge(f report.Fleet) (j judgement) {
 	f.Problems = listProblems(f)
 	result := baseline.Result{New: slices.Concat(f.Problems, f.NoteDetails)}
 	if c.baseline != nil {
-		result = baseline.Compare(c.baseline, &f)
+		result = baseline.Compare(c.baseline, &f, c.removed...)
 	}
 
 	j.known = result.Known
@@ -64,12 +66,14 @@ func omitNotes(list []report.Problem) []report.Problem {
 // criteriaFlags are the flags from which criteria are loaded.
 type criteriaFlags struct {
 	baseline, failOn, config string
+	removed                  []string
 	settle                   time.Duration
 }
 
 // loadCriteria checks the flags and reads the files that they name.
 func (s *session) loadCriteria(flags criteriaFlags, stdin io.Reader) (c criteria, err error) {
 	c.settle = flags.settle
+	c.removed = flags.removed
 	c.lowest, err = baseline.ParseSeverity(flags.failOn)
 	if err != nil {
 		return c, fmt.Errorf("--fail-on %q: %w", flags.failOn, err)
@@ -126,12 +130,17 @@ func (c criteria) describeBlindSpot(f report.Fleet) string {
 		return ""
 	}
 
+	isRejection := func(p report.Problem) bool { return p.Code == condition.ReceiverRejects }
 	uncompared := baseline.ListUncompared(c.baseline)
 	switch {
 	case c.baseline.Cluster != f.Cluster:
 		return fmt.Sprintf("the baseline is of the cluster %q, and this is %q", c.baseline.Cluster, f.Cluster)
 	case !baseline.HasRates(c.baseline) || !baseline.HasRates(&f):
 		return "rates are not compared, because a node runs or ran version 0.4.0 or older"
+	case c.baseline.ListJobs() == nil || f.ListJobs() == nil:
+		return "jobs are not compared, because a node runs or ran version 0.5.0"
+	case slices.ContainsFunc(c.baseline.Problems, isRejection):
+		return "a receiver rejected data before the change; it names one error of each request, so others may go unnoticed"
 	case len(uncompared) > 0:
 		return "the baseline has no steady rate for " + words.List(uncompared) + ", so a change of their volume may go unnoticed"
 	}

@@ -31,10 +31,10 @@ func newEvents(s *session) *cobra.Command {
 	e := &eventsCommand{session: s, interval: pollInterval}
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "List nodes that joined, left or died, and targets that moved",
+		Short: "List changes of nodes and configurations, and the start and end of problems",
 		Long: "List the cluster events that all nodes recorded, oldest first: nodes that joined, left, died\n" +
-			"or came back, and configurations that were loaded or rejected. MOVED is how many targets changed owner.\n" +
-			"Times are in UTC.",
+			"or came back, configurations that were loaded or rejected, and problems that started or were resolved.\n" +
+			"MOVED is how many targets changed owner. Times are in UTC.",
 		Example: "  divvy fleet events --since 1h\n  divvy fleet events --follow",
 		Args:    requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -118,7 +118,7 @@ func eventColumns() []column {
 func eventRow(now time.Time, e report.Event) []cell {
 	row := newRow(human.Clock(now, e.At), formatAgo(now, e.At), e.Node, e.Kind, formatMoved(e.Moved), e.Text)
 	switch e.Kind {
-	case "died", "conflict", "refused", "fenced":
+	case "died", "conflict", "refused", "fenced", "problem":
 		row[3].style = bad
 	}
 	return row

@@ -39,7 +39,7 @@ func newPlan(s *session) *cobra.Command {
 			"For lines and OTLP items it samples live data, which needs livedebugging { enabled = true } on the nodes.\n" +
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
 			"The exit code is 1 if a backlog would be left behind, if every node would collect the same targets,\n" +
-			"or if a query of --queries would or might change.\n" +
+			"if logs would be read again or get a stream for each line, or if a query of --queries would or might change.\n" +
 			"It is also 1 if a --max flag is exceeded, or if its number cannot be computed. It is 2 if NEW is invalid.\n" +
 			"OTLP log records count as lines. No --max flag covers OTLP data points or profiles.",
 		Example: "  divvy fleet plan config.alloy\n" +
@@ -150,7 +150,7 @@ func showPlan(p printer, result plan.Plan) {
 		p.printLine("  %s", note)
 	}
 
-	for _, failure := range result.Exceeded {
+	for _, failure := range slices.Concat(result.Hazards, result.Exceeded) {
 		p.printLine("")
 		p.printStyled(bad, "Failed: %s", failure)
 	}

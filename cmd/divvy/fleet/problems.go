@@ -31,6 +31,7 @@ func listProblems(f report.Fleet) []report.Problem {
 
 // showProblems prints a row for each problem.
 func (p printer) showProblems(now time.Time, problems []report.Problem) {
+	problems = report.FoldProblems(problems)
 	if p.columns == 0 {
 		problemTable(now, problems).write(p)
 		return

@@ -33,8 +33,8 @@ func newStatus(s *session) *cobra.Command {
 			"peer, wait for a peer, keep failing and are in a side queue, or are abandoned.\n\n" +
 			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration and have no problem.\n" +
 			"If the time runs out, the exit code is 1, or 2 if the node does not respond.\n\n" +
-			"With --baseline, only problems that are new or worse count, and so does each component whose volume has\n" +
-			"collapsed or multiplied.",
+			"With --baseline, only problems that are new or worse count, and so does each job that has no healthy\n" +
+			"target or no file left, and each component whose volume has collapsed or multiplied.",
 		Example: "  divvy fleet status\n" +
 			"  divvy fleet status --json > before.json\n" +
 			"  divvy fleet status --wait=5m --baseline=before.json --expect-config=config.alloy\n" +
@@ -54,6 +54,8 @@ func newStatus(s *session) *cobra.Command {
 		"the lowest `severity` that fails: note, warning, delayed or lost")
 	fs.StringVar(&flags.config, "expect-config", "",
 		"the `configuration` that all nodes must run: its file or directory, or its SHA-256 hash")
+	fs.StringSliceVar(&flags.removed, "expect-removed", nil,
+		"with --baseline, the `jobs`, applications and components whose removal is intended; comma-separated or repeated")
 	completeFiles(cmd, "baseline", "expect-config")
 	return cmd
 }
@@ -68,6 +70,8 @@ func runStatus(cmd *cobra.Command, g *gate, flags criteriaFlags) (err error) {
 		return exitFailed(fmt.Errorf("--settle %s is negative", flags.settle))
 	case isSet("settle") && !isSet("wait"):
 		return exitFailed(errors.New("--settle needs --wait, such as --wait=5m"))
+	case isSet("expect-removed") && !isSet("baseline"):
+		return exitFailed(errors.New("--expect-removed needs --baseline"))
 
 	// An unset variable of a script must not turn off a check.
 	case isSet("baseline") && flags.baseline == "":

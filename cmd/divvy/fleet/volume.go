@@ -146,6 +146,7 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 	p.warnSilent(v.Silent)
 	if len(v.Tables) == 0 {
 		p.printLine("No series, lines or OTLP data that the fleet sends match this query.")
+		p.printLine("divvy fleet why says where a missing metric ends.")
 		return
 	}
 

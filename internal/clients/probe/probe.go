@@ -2,8 +2,10 @@
 package probe
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -72,7 +74,7 @@ func (t *Target) Fetch(ctx context.Context) status.Scrape {
 	defer cancel()
 
 	start := time.Now()
-	size, err := t.readBody(ctx)
+	size, _, err := t.copyBody(ctx, io.Discard, maxBody)
 
 	s := status.Scrape{At: start.Round(0), Duration: time.Since(start), Bytes: int(size)}
 	if err != nil {
@@ -81,24 +83,39 @@ func (t *Target) Fetch(ctx context.Context) status.Scrape {
 	return s
 }
 
-func (t *Target) readBody(ctx context.Context) (size int64, err error) {
+// maxPage bounds the memory of ReadPage.
+const maxPage = 16 << 20
+
+// ReadPage sends the request of a scrape and returns the response.
+func (t *Target) ReadPage(ctx context.Context) (body []byte, contentType string, err error) {
+	var b bytes.Buffer
+	size, header, err := t.copyBody(ctx, &b, maxPage)
+	if size == maxPage {
+		return nil, "", errors.New("it is larger than 16 MiB")
+	}
+	return b.Bytes(), header.Get("Content-Type"), err
+}
+
+func (t *Target) copyBody(ctx context.Context, to io.Writer, limit int64) (size int64, header http.Header, err error) {
 	req, err := t.newRequest(ctx)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 
 	resp, err := t.Client.Do(req)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	defer resp.Body.Close()
 
 	isAccepted2xx := t.Accepts2xx && resp.StatusCode/100 == 2
 	isSuccess := resp.StatusCode == http.StatusOK || isAccepted2xx
 	if !isSuccess {
-		return 0, fmt.Errorf("server returned HTTP status %s", resp.Status)
+		return 0, nil, fmt.Errorf("server returned HTTP status %s", resp.Status)
 	}
-	return io.Copy(io.Discard, io.LimitReader(resp.Body, maxBody))
+
+	size, err = io.Copy(to, io.LimitReader(resp.Body, limit))
+	return size, resp.Header, err
 }
 
 func (t *Target) newRequest(ctx context.Context) (*http.Request, error) {

@@ -109,8 +109,11 @@ func (f *fileMatch) Update(a fileMatchArguments) error {
 	return nil
 }
 
-// Sources returns the directories that cannot be searched, which the readers of the files never see.
-func (f *fileMatch) Sources() []status.Source { return f.finder.FailingSources() }
+// Sources returns the directories that cannot be searched and the patterns without files, which the readers
+// of the files never see.
+func (f *fileMatch) Sources() []status.Source {
+	return append(f.finder.FailingSources(), f.finder.Found().Unmatched...)
+}
 
 // Health reports the number of matching files and the unreadable directories. The component is
 // unhealthy if no target has a path, or if no file matches and a directory is unreadable.

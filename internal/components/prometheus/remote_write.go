@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/metrics/remote"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -389,6 +390,11 @@ type remoteWrite struct {
 	delivery.Component
 	env    component.Env
 	writer *remote.Writer
+}
+
+// IsRejected serves divvy fleet why: see remote.Writer.IsRejected.
+func (w *remoteWrite) IsRejected(endpoint int, series telemetry.Labels, tenant string) bool {
+	return w.writer.IsRejected(endpoint, series, tenant)
 }
 
 func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instance[remoteWriteArguments], error) {

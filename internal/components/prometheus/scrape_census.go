@@ -1,6 +1,11 @@
 package prometheus
 
 import (
+	"context"
+	"iter"
+
+	"github.com/prometheus/prometheus/model/relabel"
+
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -39,3 +44,9 @@ func (s *prometheusScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]te
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
 func (s *prometheusScrape) NewProbe(key owner.Key) *probe.Target { return s.pool.NewProbe(key) }
+
+// ReadSeries fetches a target for divvy fleet why. The component has no rules of its own.
+func (s *prometheusScrape) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {
+	series, err := s.pool.ReadSeries(ctx, key)
+	return series, nil, err
+}

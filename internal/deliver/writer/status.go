@@ -184,3 +184,10 @@ func (qs *queueSet) findTrouble() (since time.Time, side bool, reason error) {
 	}
 	return since, false, nil
 }
+
+// IsRejected reports whether the receiver rejects a series of any queue; see deliver.Endpoint.IsRejected.
+func (e *Endpoint) IsRejected(series uint64) bool {
+	return slices.ContainsFunc(e.listSets(), func(qs *queueSet) bool {
+		return qs.main.IsRejected(series) || slices.ContainsFunc(qs.side.list(), func(r *queueRunner) bool { return r.IsRejected(series) })
+	})
+}

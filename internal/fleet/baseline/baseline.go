@@ -1,5 +1,6 @@
 // Package baseline judges a change by comparing the status of a fleet with its status before. It finds
-// the problems that are new or worse, and the components whose volume has collapsed or multiplied.
+// the problems that are new or worse, the jobs that have vanished, and the components whose volume has
+// collapsed or multiplied.
 //
 // A restart erases the history of a node, so the comparison uses nothing but the two statuses.
 package baseline
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // Parse decodes the output of divvy fleet status --json, of any version.
@@ -47,15 +49,16 @@ type Result struct {
 	Pending []string // components whose rates cannot be judged yet
 }
 
-// Compare judges the status after a change.
-func Compare(before, after *report.Fleet) (r Result) {
+// Compare judges the status after a change. removed has the jobs and components that it should remove.
+func Compare(before, after *report.Fleet, removed ...string) (r Result) {
 	if len(after.Nodes) == 0 { // the request has failed
 		return r
 	}
 
 	c := newComparison(before, after)
+	c.removed = removed
 	for _, p := range slices.Concat(after.Problems, after.NoteDetails) {
-		if c.isKnown(p) {
+		if c.isKnown(p) || c.isIntendedStop(p) {
 			r.Known = append(r.Known, p)
 		} else {
 			r.New = append(r.New, c.addFormerCount(p))
@@ -74,6 +77,18 @@ func Compare(before, after *report.Fleet) (r Result) {
 
 		isSame := func(other report.Problem) bool { return other.Component == p.Component && other.Code == p.Code }
 		r.New = append(slices.DeleteFunc(r.New, isSame), p)
+	}
+
+	lost, unscraped := c.listLostJobs()
+	r.Pending = append(r.Pending, unscraped...)
+	for _, p := range lost {
+		isDown := func(other report.Problem) bool {
+			isSameJob := other.Job == p.Job || (p.App != "" && other.App == p.App)
+			return other.Code == condition.TargetsDown && isSameJob
+		}
+		if !slices.ContainsFunc(r.New, isDown) {
+			r.New = append(r.New, p)
+		}
 	}
 
 	slices.SortStableFunc(r.New, func(a, b report.Problem) int { return rank(b.Severity) - rank(a.Severity) })

@@ -14,6 +14,7 @@ import (
 // A comparison has the statuses before and after a change.
 type comparison struct {
 	before, after *report.Fleet
+	removed       []string // see Compare
 
 	names map[string]string // see findName
 	rates flows.Table       // by name

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
@@ -22,25 +21,59 @@ const (
 	lossSlack  = 0.1
 )
 
-const codeHasErrors = condition.Code(accounting.HasErrors)
+const (
+	codeFails     = condition.Code(accounting.Fails)
+	codeHasErrors = condition.Code(accounting.HasErrors)
+)
 
 // itemFaults follow single items, so their nodes change with the owners of targets and the connections
 // of senders.
 var itemFaults = []condition.Code{
-	condition.Code(accounting.Fails), condition.Code(accounting.Discards), codeHasErrors,
+	codeFails, condition.Code(accounting.Discards), codeHasErrors,
 	condition.ReceiverRejects, condition.ItemsFailing, condition.TenantsFailing,
 }
 
 // isKnown reports whether the baseline has the problem, and it has not become worse.
 func (c *comparison) isKnown(p report.Problem) bool {
 	if p.About == report.AboutTargets {
-		jobs, isMore := c.compareDownTargets()
-		return len(jobs) == 0 && !isMore
+		isUnchanged := func(old report.Problem) bool { return p.Job != "" && c.isSame(old, p) && p.Count <= old.Count }
+		return slices.ContainsFunc(c.before.Problems, isUnchanged) || !c.hasMoreDown(p)
 	}
 
-	return slices.ContainsFunc(slices.Concat(c.before.Problems, c.before.NoteDetails), func(old report.Problem) bool {
-		return c.isSame(old, p) && !c.isWorse(old, p)
+	former := slices.Concat(c.before.Problems, c.before.NoteDetails)
+	sum := sumEndpoints(p, c.after.Problems)
+	return slices.ContainsFunc(former, func(old report.Problem) bool {
+		if old.Endpoint == p.Endpoint && c.covers(old, p) {
+			return true
+		}
+		return c.covers(sumEndpoints(old, former), sum)
 	})
+}
+
+func (c *comparison) covers(old, p report.Problem) bool {
+	return c.isSame(old, p) && !c.isWorse(old, p)
+}
+
+// sumEndpoints returns p as the problem of all files or objects of its component that have its fault. Their
+// names change with the pods.
+func sumEndpoints(p report.Problem, all []report.Problem) report.Problem {
+	if p.About != report.AboutComponent || p.Endpoint == "" || p.Count == 0 {
+		return p
+	}
+
+	sum := p
+	for _, other := range all {
+		isAlike := other.Code == p.Code && other.Component == p.Component && other.Reason == p.Reason
+		if isAlike && other.Endpoint != p.Endpoint {
+			sum.Count += other.Count
+			sum.Nodes = report.NewNodeSet(append(sum.Nodes.Names(), other.Nodes.Names()...)...)
+		}
+	}
+
+	if sum.Count > 1 || p.Code == condition.ComponentUnhealthy {
+		sum.Endpoint = ""
+	}
+	return sum
 }
 
 // addFormerCount returns a problem that has become worse with its count in the baseline.
@@ -50,14 +83,24 @@ func (c *comparison) addFormerCount(p report.Problem) report.Problem {
 		return p
 	}
 
-	former := fmt.Sprintf("%d in the baseline", c.before.Problems[i].Count)
-	if jobs, _ := c.compareDownTargets(); p.About == report.AboutTargets && len(jobs) > 0 {
-		former += ", with fewer in " + words.List(jobs)
-	}
-
-	p.Text += " (" + former + ")"
-	p.Cause += " (" + former + ")"
+	former := fmt.Sprintf(" (%d in the baseline)", c.before.Problems[i].Count)
+	p.Text += former
+	p.Cause += former
 	return p
+}
+
+// hasNewReason reports whether p has another reason than old. A receiver names one error of a request, and
+// is not sent invalid series for minutes, so the earlier rejections of its endpoint count too.
+func (c *comparison) hasNewReason(old, p report.Problem) bool {
+	isSame := func(r condition.Cause) bool { return r.Reason == p.Reason }
+	for i := range c.before.Nodes {
+		for _, q := range c.before.Nodes[i].Queues {
+			if q.URL == p.Endpoint && slices.ContainsFunc(q.Rejections, isSame) {
+				return false
+			}
+		}
+	}
+	return !condition.IsSameReason(old.Reason, p.Reason)
 }
 
 // isSame reports whether two problems have the same cause.
@@ -65,7 +108,7 @@ func (c *comparison) isSame(old, p report.Problem) bool {
 	switch {
 	case isAbsence(old) && isAbsence(p):
 		return old.Endpoint == p.Endpoint
-	case c.findName(old.Component) != c.findName(p.Component):
+	case c.findName(old.Component) != c.findName(p.Component), c.findName(old.Job) != c.findName(p.Job), old.App != p.App:
 		return false
 	case old.Runbook == "" || p.Runbook == "": // up to 0.3.0
 		return old.About == p.About
@@ -75,11 +118,12 @@ func (c *comparison) isSame(old, p report.Problem) bool {
 
 	// A receiver that is down alternates between statuses, but a change can cause a client error.
 	isClientError := p.Status/100 == 4 && p.Status != http.StatusTooManyRequests
-	hasNewStatus := isClientError && p.Status != old.Status
+	lacksStatus := old.Code == codeFails && old.Endpoint == "" // up to 0.5.0
+	hasNewStatus := isClientError && p.Status != old.Status && !lacksStatus
 
 	// The endpoint of errors is a stage, whose number changes when another one is inserted.
-	isSameEndpoint := old.Endpoint == "" || old.Endpoint == p.Endpoint || p.Code == codeHasErrors
-	return old.Code == p.Code && isSameEndpoint && !hasNewStatus
+	isSameEndpoint := old.Endpoint == "" || c.findName(old.Endpoint) == c.findName(p.Endpoint) || p.Code == codeHasErrors
+	return old.Code == p.Code && isSameEndpoint && !hasNewStatus && !c.hasNewReason(old, p)
 }
 
 func isAbsence(p report.Problem) bool {
@@ -93,7 +137,7 @@ func (c *comparison) isWorse(old, p report.Problem) bool {
 		return false
 	case !IsAtLeast(old.Severity, p.Severity):
 		return true
-	case p.Severity == report.SeverityLost && c.losesMore(p.Component):
+	case (p.Severity == report.SeverityLost || p.Code == codeFails) && c.losesMore(p.Component):
 		return true
 	case old.Count > 0 && p.Count > old.Count+old.Count/slackDivisor:
 		return true
@@ -118,21 +162,21 @@ func (c *comparison) losesMore(id string) bool {
 	return false
 }
 
-// compareDownTargets returns the sorted jobs in which more targets are down than before, and whether
-// more are down in the fleet.
-func (c *comparison) compareDownTargets() (worse []string, isMore bool) {
+// hasMoreDown reports whether more targets are down than before in the job of p, or in any job if p has none.
+func (c *comparison) hasMoreDown(p report.Problem) bool {
+	isMore := func(count, before int) bool { return count > before+before/slackDivisor }
 	oldTotal, oldJobs := c.countDown(c.before)
 	total, jobs := c.countDown(c.after)
-	slack := oldTotal / slackDivisor
 
 	for job, count := range jobs {
-		if job != "" && count > oldJobs[job]+oldJobs[""]+slack {
-			worse = append(worse, job)
+		isConcerned := job != "" && (p.Job == "" || job == c.findName(p.Job))
+		if isConcerned && !c.isRemoved(job) && isMore(count, oldJobs[job]+oldJobs[""]) {
+			return true
 		}
 	}
 
-	slices.Sort(worse)
-	return worse, total > oldTotal+slack
+	lacksJobs := p.Job == "" || oldJobs[""] > 0
+	return lacksJobs && isMore(total, oldTotal)
 }
 
 // countDown counts the targets that are down. Those whose job is not reported have the job "".

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/fleet/flows"
@@ -102,7 +103,7 @@ func (c *comparison) listVolumeProblems() (list []report.Problem, pending []stri
 		id := change.Component
 		isListed := slices.ContainsFunc(list, func(p report.Problem) bool { return p.Component == id })
 		switch {
-		case isListed:
+		case isListed, c.isExplainedByRemoval(change):
 		case !exists[id] && mayBeRemoved(change.Subject):
 		case change.After > change.Before && c.isUnderstated(change.Subject):
 		case exists[id] && c.mayBePausing(change):
@@ -161,9 +162,7 @@ func (c *comparison) isUnderstated(s flows.Subject) bool {
 // mayBePausing reports whether items that come in bursts have had too little time since the change. A node
 // knows their rate after the second burst.
 func (c *comparison) mayBePausing(change flows.Change) bool {
-	newest := slices.MaxFunc(c.after.Nodes, func(a, b report.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
-	age := c.after.At.Sub(newest.Config.Loaded) - accounting.RecordEvery
-
+	age := c.measureAge() - accounting.RecordEvery
 	return c.hadFlow(change.Subject, func(f accounting.Flow) bool {
 		pause := f.In.Pause
 		if change.IsOutput {
@@ -173,11 +172,19 @@ func (c *comparison) mayBePausing(change flows.Change) bool {
 	})
 }
 
+// measureAge returns the time since the last start or reload of any node.
+func (c *comparison) measureAge() time.Duration {
+	newest := slices.MaxFunc(c.after.Nodes, func(a, b report.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
+	return c.after.At.Sub(newest.Config.Loaded)
+}
+
+func isInForeach(id string) bool { return strings.Contains("/"+id, "/foreach.") }
+
 // mayBeRemoved reports whether the absence of a component says nothing about the data. Items can
 // bypass a processor, and the components of a foreach come and go.
 func mayBeRemoved(s flows.Subject) bool {
 	isEnd := s.Role.IsSource() || s.Role == accounting.RoleWriter
-	return !isEnd || strings.Contains("/"+s.Component, "/foreach.")
+	return !isEnd || isInForeach(s.Component)
 }
 
 // listLostTargets returns the components that have lost half of their targets, unless other components
@@ -185,7 +192,10 @@ func mayBeRemoved(s flows.Subject) bool {
 func (c *comparison) listLostTargets() (list []flows.Change) {
 	oldTotal, oldCounts := c.countTargets(c.before)
 	total, counts := c.countTargets(c.after)
-	if total >= oldTotal {
+
+	// With the same configuration, an application was scaled. listLostJobs finds those that have vanished.
+	isScaled := c.before.ListJobs() != nil && c.before.Nodes[0].Config.Hash == c.after.Nodes[0].Config.Hash
+	if total >= oldTotal || isScaled {
 		return nil
 	}
 

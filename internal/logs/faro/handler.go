@@ -112,7 +112,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodOptions && !s.isOriginAllowed(r) {
 		// The browser sends no data after this response, so the loss is visible only here.
 		message := fmt.Sprintf("the origin %.100q is not in cors_allowed_origins", r.Header.Get("Origin"))
-		h.cfg.Ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: message})
+		h.cfg.Ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: message, Status: http.StatusForbidden})
 		http.Error(w, message, http.StatusForbidden)
 		return
 	}
@@ -154,7 +154,7 @@ func (h *Handler) acceptRequest(r *http.Request, s *handlerState) error {
 	}
 
 	h.cfg.Ledger.AddFailed(accounting.Lines, p.countInvalid(),
-		accounting.Failure{Error: "a field of the item has the wrong type"})
+		accounting.Failure{Error: "a field of the item has the wrong type", Status: accounting.InvalidInput})
 	h.logs.Add(float64(len(p.Logs.valid)))
 	h.exceptions.Add(float64(len(p.Exceptions.valid)))
 	h.measurements.Add(float64(len(p.Measurements.valid)))
@@ -209,7 +209,7 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 	} else if err != nil {
 		spans := max(bytes.Count(encoded, []byte(`"spanId"`)), 1)
 		h.cfg.Ledger.AddFailed(accounting.Spans, spans,
-			accounting.Failure{Error: "the traces are not valid OTLP", Content: err.Error()})
+			accounting.Failure{Error: "the traces are not valid OTLP", Content: err.Error(), Status: accounting.InvalidInput})
 		return nil
 	}
 

@@ -1,6 +1,7 @@
 package backlog
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -46,6 +47,7 @@ func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer
 	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
 		q.shared.counters.addSent(record.Join(recs).Request, r)
 		a.Outcome = deliver.Stored
+		a.Code = cmp.Or(r.DropReason, "partial_success")
 	case isJoined && a.Outcome == deliver.TooLarge:
 		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide

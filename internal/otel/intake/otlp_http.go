@@ -51,6 +51,17 @@ func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) (http.Handler, erro
 		signalOf[path] = signal
 		mux.HandleFunc(path, in.newHandler(signal))
 	}
+
+	for signal, path := range paths {
+		if _, isTaken := signalOf[string(path)]; isTaken || path == "" {
+			continue
+		}
+
+		signalOf[string(path)] = signal
+		mux.HandleFunc(string(path), func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, fmt.Sprintf("the receiver's output has no %s", signal), http.StatusNotFound)
+		})
+	}
 	return mux, nil
 }
 

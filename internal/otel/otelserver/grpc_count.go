@@ -77,7 +77,11 @@ func (c requestCounter) HandleRPC(ctx context.Context, event stats.RPCStats) {
 		c.ledger.AddForwarded(accounting.Requests, 1, nil)
 	case strings.HasPrefix(method, "/grpc."), s.Code() == codes.Canceled: // health checks, and senders that stop
 	default:
-		f := accounting.Failure{Error: fmt.Sprintf("gRPC %s: %s", s.Code(), s.Message())}
+		f := accounting.Failure{
+			Error:   fmt.Sprintf("gRPC %s: %s", s.Code(), s.Message()),
+			Subject: fmt.Sprintf("%.100s", method),
+			Status:  int(s.Code()),
+		}
 		if sender, ok := peer.FromContext(ctx); ok {
 			f.Example = "from " + sender.Addr.String()
 		}

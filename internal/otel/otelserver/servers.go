@@ -204,7 +204,7 @@ func (s *Servers) CountMessage(from net.Addr, err error) {
 	if err == nil {
 		ledger.AddForwarded(accounting.Requests, 1, nil)
 	} else if s.ctx.Err() == nil {
-		failure := accounting.Failure{Error: err.Error(), Example: fmt.Sprint("from ", from)}
+		failure := accounting.Failure{Error: err.Error(), Example: fmt.Sprint("from ", from), Status: accounting.InvalidInput}
 		ledger.AddFailed(accounting.Requests, 1, failure)
 	}
 }

@@ -22,6 +22,7 @@
 package accounting
 
 import (
+	"net/http"
 	"strings"
 	"time"
 )
@@ -120,6 +121,9 @@ func computeRates(c Counts, d time.Duration) Rates {
 	}
 }
 
+// InvalidInput is the Failure.Status of data that its sender has encoded wrongly.
+const InvalidInput = http.StatusBadRequest
+
 // A Failure describes the last item of an account that failed or caused an error.
 type Failure struct {
 	At      time.Time `json:"at"`
@@ -127,6 +131,10 @@ type Failure struct {
 	Error   string    `json:"error"`
 	Example string    `json:"example,omitempty"` // identifies the item: its labels, service or sender
 	Content string    `json:"content,omitempty"` // of the item; only live debugging may show it
+
+	// Failures that differ in these fields are separate problems.
+	Subject string `json:"-"` // the job, or the path of a request
+	Status  int    `json:"-"` // of HTTP or gRPC; in other protocols, InvalidInput or 0
 }
 
 // MaxTextBytes is the length at which the texts of a Failure are truncated.

@@ -17,8 +17,10 @@ type Finding struct {
 	Span      time.Duration `json:"span,omitempty"`  // in which they were counted
 	Reason    string        `json:"reason,omitempty"`
 	Response  string        `json:"response,omitempty"` // with Discards: the text of the receiver's latest rejection
-	Endpoint  string        `json:"endpoint,omitempty"` // with Discards: the receiver's URL
-	Status    int           `json:"status,omitempty"`   // with Discards: of the rejection; 0: the loss has another reason
+	Endpoint  string        `json:"endpoint,omitempty"` // with Discards: the receiver's URL; with Fails: see Failure.Subject
+	Status    int           `json:"status,omitempty"`   // of the rejection; 0: the loss has another reason
+	Cause     string        `json:"cause,omitempty"`    // see condition.FindReason; empty: the other fields identify the fault
+	Example   string        `json:"example,omitempty"`  // an affected series, target or sender
 
 	Since  time.Time `json:"since,omitzero"`  // zero: since Reloaded, or not known
 	Latest time.Time `json:"latest,omitzero"` // of the last failure or notice; zero: not known
@@ -106,6 +108,12 @@ func (l *Ledger) NoteReload(now time.Time) {
 			if c.Dropped+c.Out > 0 || a.unit == Targets {
 				a.reload.share = 1 - float64(max(c.In()-c.Merged-c.Dropped, 0))/float64(max(c.In()-c.Merged, 1))
 			}
+
+			// At night, a log may have only the health checks that a stage drops.
+			latest := a.count().minus(a.history.findCounts(now.Add(-RecordEvery)))
+			if a.unit != Targets && a.unit != Samples {
+				a.reload.share = max(a.reload.share, computeDropShare(latest))
+			}
 		}
 		a.reload.counts = a.count()
 	}
@@ -192,11 +200,17 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 			}
 		}
 
+		// The accounts of the items explain the requests that were decoded.
+		isExplained := func(f Finding) bool {
+			wasDecoded := !f.IsSendersError() || f.Status == InvalidInput
+			return a.unit == Requests && c.Failed <= all.Failed && wasDecoded
+		}
+
 		switch {
-		case a.unit == Requests && c.Failed <= all.Failed: // the accounts of the items explain them
 		case a.unit == Scrapes: // targets have a health, and exporters set a notice
 		case c.Failed > c.Returned:
-			add(Fails, a, c.Failed-c.Returned, c.In())
+			sum := a.describeFailures(Fails, id, c.Failed-c.Returned, c.In(), now)
+			list = append(list, slices.DeleteFunc(a.splitByCause(sum, now), isExplained)...)
 		case isMajority(c.Returned, c.In()):
 			add(Returns, a, c.Returned, c.In())
 		}
@@ -282,7 +296,9 @@ func (l *Ledger) findDroppingStepLocked() (step string) {
 
 // RemoveEffects removes the findings of a node's components that only pass on another's failure.
 func RemoveEffects(list []Finding) []Finding {
-	hasCause := slices.ContainsFunc(list, func(f Finding) bool { return f.Kind == Fails || f.Kind == IsCutOff })
+	hasCause := slices.ContainsFunc(list, func(f Finding) bool {
+		return (f.Kind == Fails && !f.IsSendersError()) || f.Kind == IsCutOff
+	})
 	dropsTargets := slices.ContainsFunc(list, func(f Finding) bool { return f.Kind == DropsAll && f.Unit == Targets })
 
 	return slices.DeleteFunc(list, func(f Finding) bool {

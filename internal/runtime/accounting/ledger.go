@@ -45,7 +45,8 @@ type account struct {
 
 	firstItem time.Time // of the first reading with items
 	losses    Episode
-	faults    Episode // returned items and errors
+	causes    condition.Causes // of the losses
+	faults    Episode          // returned items and errors
 }
 
 func (a *account) add(c Counts) {
@@ -133,6 +134,9 @@ func (l *Ledger) Add(e Entry) {
 		e.Created = e.In()
 	}
 	l.addLocked(a, e.Counts)
+	if e.Unit != Scrapes { // targets have a health
+		a.recordCause(e.Failure, e.Failed-e.Returned)
+	}
 	a.setFailure(e.Failure)
 }
 

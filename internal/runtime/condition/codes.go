@@ -24,6 +24,7 @@ const (
 	TargetsMultiplyOwned Code = "targets-multiply-owned"
 	TargetsDiffer        Code = "targets-differ"
 	TargetsDuplicated    Code = "targets-duplicated"
+	JobLost              Code = "job-lost"
 	ScrapesSkipped       Code = "scrapes-skipped"
 )
 
@@ -38,6 +39,7 @@ const (
 	QueueWaiting    Code = "queue-waiting"
 	QueueRelayed    Code = "queue-relayed"
 	QueueAbandoned  Code = "queue-abandoned"
+	DiskFailing     Code = "disk-failing"
 	BacklogLost     Code = "backlog-lost"
 )
 

@@ -2,7 +2,7 @@
 // Package fleet/report groups the conditions of all nodes by their fields, looks up the severity and
 // the runbook by their Code, and writes the sentence last.
 //
-// Invariant: no decision depends on Condition.Detail.
+// Invariant: no decision depends on the wording of Condition.Detail. It only tells causes apart: see FindReason.
 package condition
 
 import "time"

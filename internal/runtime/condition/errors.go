@@ -14,6 +14,8 @@ import (
 type Failure struct {
 	Status int    `json:"status,omitempty"` // of HTTP or, below 100, of gRPC; 0: there was no response
 	Detail string `json:"detail,omitempty"` // the text of the response, or the result of Summarise
+
+	Example string `json:"example,omitempty"` // an affected series, or the sender
 }
 
 // A codedError is an error that carries a Condition.

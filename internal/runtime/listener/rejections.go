@@ -38,6 +38,8 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
 			Error:   fmt.Sprintf("HTTP %d for %.100s: %s", response.code, r.URL.Path, removeContent(response.readMessage())),
 			Example: fmt.Sprintf("from %s (%.100s)", sender, r.UserAgent()),
+			Subject: fmt.Sprintf("%.100s", r.URL.Path),
+			Status:  response.code,
 		})
 	})
 }
@@ -65,6 +67,8 @@ func CountHandshake(ledger *accounting.Ledger, from net.Addr, err error) {
 	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
 		Error:   "TLS handshake: " + err.Error(),
 		Example: fmt.Sprint("from ", from),
+		Subject: "TLS",
+		Status:  accounting.InvalidInput,
 	})
 }
 

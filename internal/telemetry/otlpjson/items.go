@@ -20,7 +20,8 @@ func (e *PartialError) Error() string {
 
 // CountAsFailed adds the items to a ledger.
 func (e *PartialError) CountAsFailed(ledger *accounting.Ledger, unit accounting.Unit) {
-	ledger.AddFailed(unit, e.Items, accounting.Failure{Error: "the items are not valid OTLP", Content: e.Cause.Error()})
+	failure := accounting.Failure{Error: "the items are not valid OTLP", Content: e.Cause.Error(), Status: accounting.InvalidInput}
+	ledger.AddFailed(unit, e.Items, failure)
 }
 
 // Decode calls decode with the valid items of a request. If the error is a *PartialError, the result

@@ -240,3 +240,17 @@ func mergeFamilies(counts []FamilyCount) []FamilyCount {
 		return cmp.Or(cmp.Compare(b.Series, a.Series), slices.Compare(a.Names, b.Names))
 	})
 }
+
+// Select returns the first series that a selector selects.
+func (s Snapshot) Select(matchers selector.Selector, limit int) (list []labels.Labels) {
+	scan := newRawScan(s, matchers)
+	scan.listsAll = true
+
+	for _, ids := range scan.listSeries() {
+		if len(list) == limit {
+			break
+		}
+		list = append(list, s.ReadLabels(ids...))
+	}
+	return list
+}

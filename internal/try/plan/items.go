@@ -198,7 +198,7 @@ func (p *Plan) checkReplay(next Model, source string) error {
 		return errors.New("the running configuration cannot be evaluated here, or the node is older; use divvy try")
 	}
 	if after[source] == nil && p.findSuccessor(source) != "" {
-		return errors.New("another source replaces it; rename it in a change of its own")
+		return errors.New("another source replaces it; use divvy try")
 	}
 
 	baseline := next.Baseline.buildGraph()
@@ -256,6 +256,7 @@ func (p *Plan) compareOutputs(source string, old, predicted map[string][]sandbox
 			e.Unit = unit
 			if e.Before+e.After > 0 {
 				p.Items = append(p.Items, e)
+				p.checkStreams(e)
 			}
 		}
 	}

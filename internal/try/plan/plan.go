@@ -44,6 +44,7 @@ type Plan struct {
 	Sampled    float64      `json:"sampleSeconds,omitempty"`
 	Uncomputed []Uncomputed `json:"notComputed"`
 	Exceeded   []string     `json:"thresholdsFailed,omitempty"` // set by CheckThreshold
+	Hazards    []string     `json:"hazards,omitempty"`          // effects that fail the plan without a threshold
 
 	sources []string                      // the components whose output the change affects
 	modules []string                      // the instances of modules with other arguments, which Changes may not show
@@ -86,7 +87,7 @@ func (p *Plan) Passes() bool {
 	leavesData := slices.ContainsFunc(p.Orphans, Orphan.HasBacklog)
 	duplicatesData := slices.ContainsFunc(p.Unshared, func(u Unshared) bool { return u.InCluster })
 	changesQueries := p.Queries != nil && !p.Queries.Passes()
-	failsCheck := changesQueries || len(p.Exceeded) > 0
+	failsCheck := changesQueries || len(p.Exceeded)+len(p.Hazards) > 0
 	return !leavesData && !duplicatesData && !failsCheck
 }
 
@@ -128,6 +129,7 @@ func Compare(running State, next Model) Plan {
 	p.noteSlowScrapes(running.Series)
 	p.compareDestinations(after)
 	p.findUnshared(running)
+	p.findLostPositions(before)
 	p.countSeries(running)
 	p.findOrphans(running, next.Text, before, after)
 

@@ -1,8 +1,13 @@
 package jobs
 
 import (
+	"context"
+	"errors"
+	"iter"
 	"log/slog"
 	"maps"
+
+	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
@@ -120,4 +125,15 @@ func (p *Pools) NewProbe(key owner.Key) *probe.Target {
 		}
 	}
 	return nil
+}
+
+// ReadSeries is like scrape.Pool.ReadSeries, and also returns the rules of the target's job.
+func (p *Pools) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {
+	for _, pool := range p.sortedPools() {
+		if _, isListed := pool.Discovered(key); isListed {
+			series, err := pool.ReadSeries(ctx, key)
+			return series, pool.ListSinkRules(), err
+		}
+	}
+	return nil, nil, errors.New("the target has just been removed")
 }

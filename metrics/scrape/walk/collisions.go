@@ -7,7 +7,6 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
-	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/rename"
@@ -102,23 +101,13 @@ func listRulesOnPath(sink telemetry.Sink, h telemetry.Handle) (list []namedRule)
 
 // findCollidingPair returns the first two series of a page that are equal after the rules.
 func (v *Visit) findCollidingPair(body []byte, rules []namedRule) (a, b telemetry.Labels, found bool) {
-	if !v.isProtobuf() {
-		body = withFinalNewline(body)
-	}
-	p, _ := textparse.New(body, v.Page.ContentType, nil, v.parserOptions())
-
 	seen := map[uint64]telemetry.Labels{} // by the hash after the rules
-	for size := uint64(0); p != nil && size < maxCollisionBytes; {
-		kind, err := p.Next()
-		if err != nil {
+	size := uint64(0)
+	for lset := range v.listExposed(body) {
+		if size >= maxCollisionBytes {
 			break
 		}
-		if kind != textparse.EntrySeries && kind != textparse.EntryHistogram {
-			continue
-		}
 
-		var lset telemetry.Labels
-		p.Labels(&lset)
 		after := v.applyRules(lset, rules)
 		if after.IsEmpty() {
 			continue

@@ -2,6 +2,7 @@ package walk
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/prometheus/prometheus/model/textparse"
 
@@ -64,4 +65,42 @@ func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 		t = new(v.Time.UnixMilli())
 	}
 	return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", *t, lset, value)
+}
+
+// ListSeries yields the series of a page with the labels of the target, up to the first invalid line. It needs
+// only the Rules, the Target and the content type of v.
+func (v *Visit) ListSeries(body []byte) iter.Seq[telemetry.Labels] {
+	return func(yield func(telemetry.Labels) bool) {
+		for lset := range v.listExposed(body) {
+			if !yield(addTargetLabels(lset, v.Target.Labels, v.Rules.HonorLabels)) {
+				return
+			}
+		}
+	}
+}
+
+// listExposed is like ListSeries, without the labels of the target.
+func (v *Visit) listExposed(body []byte) iter.Seq[telemetry.Labels] {
+	if !v.isProtobuf() {
+		body = withFinalNewline(body)
+	}
+
+	return func(yield func(telemetry.Labels) bool) {
+		p, _ := textparse.New(body, v.Page.ContentType, nil, v.parserOptions())
+		for p != nil {
+			kind, err := p.Next()
+			if err != nil {
+				return
+			}
+			if kind != textparse.EntrySeries && kind != textparse.EntryHistogram {
+				continue
+			}
+
+			var lset telemetry.Labels
+			p.Labels(&lset)
+			if !yield(lset) {
+				return
+			}
+		}
+	}
 }

@@ -17,6 +17,16 @@ function applyZoom() {
   return scale;
 }
 
+// revealFault scrolls a graph that is larger than its pane to the rightmost unhealthy component.
+function revealFault() {
+  const boxes = [...document.querySelectorAll(".pane .node.unhealthy")].map((n) => n.getBoundingClientRect());
+  const box = boxes.sort((a, b) => b.right - a.right)[0];
+  if (!box) return;
+  const view = pane().getBoundingClientRect();
+  const margin = 24;
+  pane().scrollBy(Math.max(0, box.right + margin - view.right), Math.max(0, box.bottom + margin - view.bottom));
+}
+
 document.addEventListener("click", (e) => {
   const action = e.target.closest("[data-zoom]")?.dataset.zoom;
   if (!action) return;
@@ -44,3 +54,4 @@ addEventListener("resize", applyZoom);
 document.addEventListener("refreshed", applyZoom);
 document.getElementById("graph-tools")?.removeAttribute("hidden");
 applyZoom();
+revealFault();

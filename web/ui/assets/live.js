@@ -69,6 +69,9 @@ function hasSelection() {
 
 // refresh fetches and displays the current version of the page.
 async function refresh() {
+  // Each request for such a page would make the nodes fetch their targets.
+  if (document.querySelector("[data-still]")) return;
+
   current?.abort();
   const request = (current = new AbortController());
   clearTimeout(timer);

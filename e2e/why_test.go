@@ -1,0 +1,200 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang/snappy"
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+)
+
+// A comment names the cause that begins on its line.
+const whyConfig = `
+discovery.relabel "apps" {
+	targets = [TARGETS]
+	rule { // target rule
+		source_labels = ["job"]; regex = "hidden"; action = "drop" }
+}
+prometheus.scrape "apps" {
+	targets = discovery.relabel.apps.output; scrape_interval = "2s"; scrape_timeout = "2s"; series_limit = 20
+	clustering { enabled = true }; forward_to = [prometheus.relabel.trim.receiver]
+}
+prometheus.scrape "unwired" { targets = [{__address__ = "HOST:24418", job = "unwired"}]; clustering { enabled = true }; forward_to = [] }
+prometheus.scrape "offline" {
+	targets = [{__address__ = "HOST:24418", job = "offline"}]; scrape_interval = "2s"; scrape_timeout = "2s"
+	clustering { enabled = true }; forward_to = [prometheus.remote_write.offline.receiver]
+}
+prometheus.operator.servicemonitors "all" {
+	client { api_server = "API" }; clustering { enabled = true }; forward_to = [prometheus.remote_write.out.receiver]
+}
+prometheus.relabel "trim" {
+	forward_to = [prometheus.aggregate.sum.receiver]
+	rule { regex = "email"; action = "labeldrop" }
+	rule { // drop rule
+		source_labels = ["__name__"]; regex = "debug_.*"; action = "drop" }
+	rule { // rename rule
+		source_labels = ["__name__"]; regex = "old_name"; target_label = "__name__"; replacement = "new_name" }
+	rule { source_labels = ["__name__"]; regex = "loans"; target_label = "__tenant_id__"; replacement = "bank" }
+}
+prometheus.aggregate "sum" {
+	forward_to = [prometheus.remote_write.out.receiver]
+	rule { // aggregation rule
+		match = "clicks_total"; without = ["instance"] }
+}
+prometheus.remote_write "out" {
+	external_labels = {cluster = "eu"}
+	endpoint { url = "http://HOST:24418/samples"
+		write_relabel_config { // write rule
+			source_labels = ["__name__"]; regex = "cache_.*"; action = "drop" } }
+}
+prometheus.remote_write "offline" { endpoint { url = "http://HOST:24418/down" } }
+
+local.file_match "app" { path_targets = [
+	{__path__ = sys.env("LOGS") + "/*.log", __path_exclude__ = sys.env("LOGS") + "/skip.log", job = "app"},
+	{__path__ = sys.env("LOGS") + "/typo/*.log", job = "typo"},
+] }
+loki.source.file "app" { targets = local.file_match.app.targets; forward_to = [loki.process.app.receiver] }
+loki.source.file "audit" {
+	targets = [{__path__ = sys.env("LOGS") + "/audit.txt"}, {__path__ = sys.env("LOGS") + "/loop.txt"}]
+	forward_to = [loki.write.offline.receiver]
+}
+loki.process "app" {
+	forward_to = [loki.relabel.app.receiver]
+	stage.logfmt { mapping = {level = ""} }; stage.labels { values = {level = ""} }
+	stage.match { selector = "{job=\"app\"}"
+		stage.drop { // drop stage
+			expression = "healthz" } }
+}
+loki.relabel "app" {
+	forward_to = [loki.write.out.receiver]
+	rule { // line rule
+		source_labels = ["level"]; regex = "debug"; action = "drop" }
+}
+loki.write "out" { endpoint { url = "http://HOST:24418/lines"; tenant_id = "shop" } }
+loki.write "offline" { endpoint { url = "http://HOST:24418/down" } }
+`
+
+// serveWhy is all targets and receivers of whyConfig. It fails the test if a given line arrives.
+func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request) {
+	compressed, _ := io.ReadAll(r.Body)
+	body, _ := snappy.Decode(nil, compressed)
+
+	switch {
+	case bytes.Contains(body, []byte("given")):
+		t.Error("a given line was delivered")
+	case r.URL.Path == "/down":
+		http.Error(w, "<html>\r\n<head><title>Maintenance</title></head>", http.StatusServiceUnavailable)
+	case bytes.Contains(body, []byte("settled")):
+		http.Error(w, "label value too long", http.StatusBadRequest)
+	case r.URL.Path == "/wide":
+		for id := range 30 {
+			fmt.Fprintf(w, "paths{id=\"%d\"} 1\n", id)
+		}
+	case r.Method == http.MethodGet:
+		fmt.Fprint(w, "orders{email=\"private\"} 1\ndebug_calls{email=\"private\"} 1\nold_name 1\nclicks_total 1\ncache_hits 1\nsettled 1\nunsettled 1\nloans 1\n")
+	}
+}
+
+// startWhyFleet starts three nodes, of which only b has logs. It returns their configuration.
+func startWhyFleet(t *testing.T) (c *cluster, config, logs string) {
+	c = newCluster(t, 3)
+	server := c.serve(c.host+":24418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveWhy(t, w, r) }))
+	t.Cleanup(func() { server.Close() })
+
+	api := kubefake.Start(t)
+	var monitor monitoringv1.ServiceMonitor
+	check(t, yaml.Unmarshal([]byte("{metadata: {namespace: eu, name: checkout}, spec: {endpoints: [{port: web}]}}"), &monitor))
+	api.Set("servicemonitors", &monitor)
+
+	var targets string
+	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden"} {
+		targets += fmt.Sprintf(`{__address__ = "%s:24418", __metrics_path__ = "/%s", job = %[2]q, __param_n = "%d", instance = "%[3]d"}, `, c.host, job, i)
+	}
+	config = strings.NewReplacer("; ", "\n", "HOST", c.host, "API", api.Config().Host, "TARGETS", targets).Replace(whyConfig)
+
+	logs = t.TempDir()
+	for name, text := range map[string]string{"app.log": "a\n", "skip.log": "a\n", "audit.txt": "a\n", "empty.log": ""} {
+		check(t, os.WriteFile(filepath.Join(logs, name), []byte(text), 0o644))
+	}
+	check(t, os.Symlink("loop.txt", logs+"/loop.txt"))
+
+	for name, dir := range map[string]string{"a": t.TempDir(), "b": logs, "c": t.TempDir()} {
+		c.node(name).env = append(c.node(name).env, "LOGS="+dir)
+		c.node(name).configure(config)
+	}
+	c.start("a", "b", "c")
+	return c, config, logs
+}
+
+func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
+	t.Parallel()
+	c, config, logs := startWhyFleet(t)
+	c.wait(15 * time.Second)
+	check(t, os.Chtimes(logs+"/app.log", time.Now(), time.Now()))
+
+	at := func(comment string) string {
+		before, _, _ := strings.Cut(config, "// "+comment)
+		return fmt.Sprintf(`config.alloy:%d\): `, strings.Count(before, "\n")+1)
+	}
+	f := func(outcome, pattern string, args ...string) {
+		t.Helper()
+		text, code := c.node("a").runFleet(append([]string{"why"}, args...)...)
+
+		outcomes := regexp.MustCompile(`(?m)^[a-z ]+, on `).FindAllString(text, -1)
+		hasOutcome := slices.Equal(slices.Compact(outcomes), []string{outcome + ", on "}) && (code == 0) == (outcome == "sent")
+		if !hasOutcome || !regexp.MustCompile(pattern).MatchString(text) || strings.Contains(text, "private") {
+			t.Errorf("why %q ends with %d; want %s and %s:\n%s", args, code, outcome, pattern, text)
+		}
+	}
+
+	f("not found", "never found.*similar: shop", `orders{job="shopp"}`)
+	f("not found", "monitor eu/checkout matches nothing", `orders{job="checkout"}`)
+	f("dropped", at("target rule")+"rule 1 .* drops the target", `orders{job="hidden"}`)
+	f("down", "503", `orders{job="down"}`)
+	f("not exposed", "similar: orders", `order{job="shop"}`)
+	f("not exposed", "not with these labels", `paths{job="wide",id="77"}`)
+	f("lost", "series_limit", `paths{job="wide",id="29"}`)
+	f("dropped", at("drop rule")+"rule 2", `debug_calls{job="shop"}`)
+	f("dropped", "forwards to no component", `orders{job="unwired"}`)
+	f("renamed", "(?s)"+at("rename rule")+".*new_name{", `old_name{job="shop"}`)
+	f("aggregated", at("aggregation rule"), `clicks_total{job="shop",instance="1"}`)
+	f("dropped", at("write rule")+"write_relabel_config 1", `cache_hits{job="shop"}`)
+	f("rejected", "label value too long", `settled{job="shop"}`)
+	f("rejected", "label value too long", `unsettled{job="shop"}`)
+	f("waiting", "503 Service Unavailable: Maintenance\n", `loans{job="offline"}`)
+	f("sent", `tenant "bank"`, `loans{job="shop"}`)
+	f("sent", `(?s)orders{cluster="eu", instance="\d", job="shop"} to .*Examined 3 of 3`, `orders{job="shop",cluster="eu"}`)
+	f("sent", "pushed, derived or renamed", `new_name{job="shop"}`)
+
+	f("not found", "no pattern matches it", logs+"/app.txt")
+	f("not found", "the pattern matches no file", `{job="typo"}`)
+	f("not found", "no such file", logs+"/gone.log")
+	f("dropped", "excludes it", logs+"/skip.log")
+	f("unreadable", "symbolic links", logs+"/loop.txt")
+	f("quiet", "0 lines read", logs+"/empty.log")
+	f("dropped", at("drop stage")+"stage 3.1", logs+"/app.log", "--line=GET /healthz")
+	f("dropped", at("line rule")+"rule 1", logs+"/app.log", "--line=level=debug given")
+	f("waiting", "Maintenance", logs+"/audit.txt", "--line=given")
+	f("unknown", "no line is given", "app.log")
+	f("sent", `level="info"} to .*tenant "shop"`, logs+"/app.log", "--line=level=info given")
+
+	a := c.node("a")
+	a.checkFleetOutput(2, "why {job", "selector|expected|brace|operator")
+	a.checkFleetOutput(1, "status", `1 of 1 target down in job down`, `too long.*for example .*settled`, `cannot read .*loop.txt`)
+	a.checkFleetOutput(0, "events", `problem .* down in job down`)
+	if _, page := a.get("/why?q=cache_hits"); !strings.Contains(page, "write_relabel_config 1") {
+		t.Errorf("the page does not name the rule:\n%s", page)
+	}
+}

@@ -1,0 +1,45 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/fleet/trail"
+)
+
+const (
+	// maxExamined is the number of pages that one query fetches, unless there are more nodes.
+	maxExamined = 60
+
+	// whyTimeout leaves a node three seconds for its targets, and the command within five.
+	whyTimeout = 4 * time.Second
+)
+
+// Why follows a series or a line through all nodes. It fails if q is invalid.
+func (r *Reporter) Why(ctx context.Context, q trail.Query) (trail.Report, error) {
+	q.Text = strings.TrimSpace(q.Text)
+	if _, err := q.Parse(); err != nil {
+		return trail.Report{}, err
+	}
+
+	q.Limit = max(maxExamined/(len(r.poller.listLivePeers())+1), 1)
+	req := request{Want: wantWhy, Why: q, timeout: whyTimeout}
+	polled := pollAll(ctx, r.poller, req, func() trail.Report { return r.followHere(ctx, q) })
+
+	all := trail.Merge(polled.values())
+	for _, s := range polled.silent {
+		all.Notes = append(all.Notes, fmt.Sprintf("The targets and logs of node %s are not examined: %s.", s.Name, s.Reason))
+	}
+	return all, nil
+}
+
+func (r *Reporter) followHere(ctx context.Context, q trail.Query) trail.Report {
+	if r.cfg.Follow == nil {
+		return trail.Report{}
+	}
+
+	q.Limit = min(max(q.Limit, 1), maxExamined)
+	return r.cfg.Follow(ctx, q)
+}

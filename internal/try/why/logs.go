@@ -1,0 +1,134 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/fleet/trail"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// quietAfter is the time without a write after which a file is quiet.
+const quietAfter = time.Minute
+
+// followLogs follows a line from each log that the query names.
+func (s *search) followLogs(ctx context.Context) {
+	name := s.query.Text
+	hasExactName := slices.ContainsFunc(s.Logs, func(l status.Source) bool { return l.Name == name })
+	mayBePart := len(s.wanted) == 0 && !hasExactName && !filepath.IsAbs(name)
+
+	for _, l := range s.Logs {
+		isNamed := l.Name == name || (mayBePart && strings.Contains(l.Name, name))
+		isSelected := len(s.wanted) > 0 && s.wanted.Matches(l.Labels)
+		isFailingParent := l.Err != "" && strings.HasPrefix(name, l.Name+"/")
+		if !isNamed && !isSelected && !isFailingParent {
+			continue
+		}
+
+		s.report.Matching++
+		if s.report.Examined < s.query.Limit {
+			s.report.Examined++
+			s.followLog(ctx, l)
+		}
+	}
+}
+
+func (s *search) followLog(ctx context.Context, l status.Source) {
+	at := s.at(trail.Source, l.Component)
+	if l.IsMissing && l.Err == "" {
+		s.end(trail.NotFound, newItem(l.Labels, trail.SimilarInput).with(at, "%s: %s", l.Name, l.Skipped))
+		return
+	}
+
+	i := newItem(l.Labels, trail.SameItem).with(trail.Step{Stage: trail.Discovery}, "found %s %s", l.Name, formatLabels(l.Labels))
+	i.line = s.query.Line
+	i.isUncertain = l.Labels.IsEmpty()
+	if reason := cmp.Or(l.Err, l.Skipped); reason != "" {
+		s.end(trail.Unreadable, i.with(at, "it is not read: %s", reason))
+		return
+	}
+
+	progress := words.Count(int(l.Lines), "line") + " read"
+	isQuiet := l.Lines == 0
+	if info, err := os.Stat(l.Name); l.IsFile && err == nil {
+		idle := time.Since(info.ModTime()).Round(time.Second)
+		progress += fmt.Sprintf(", last written %s ago", idle)
+		isQuiet = isQuiet || idle >= quietAfter
+	}
+
+	switch {
+	case l.State() == status.SourceBehind:
+		i.Outcome = trail.Waiting
+		progress += fmt.Sprintf("; reading is %s behind", l.Lag.Round(time.Second))
+	case isQuiet:
+		i.Outcome = trail.Quiet
+		progress = "the log is quiet: " + progress
+	}
+	s.forward(ctx, i.with(at, "%s", progress), l.Component)
+}
+
+// processLine passes the line through a new instance of a component.
+func (s *search) processLine(ctx context.Context, i item, id string) {
+	state, _ := s.Pipeline.Component(id)
+	c := pipeline.Evaluated{ID: id, Kind: s.Pipeline.FindKind(id), Arguments: state.Arguments}
+
+	// Rules need no text.
+	output, steps, err := sandbox.ProcessLine(ctx, c, sandbox.Line{Labels: i.labels, Text: cmp.Or(i.line, "-")})
+	if err != nil {
+		s.end(trail.Unknown, i.with(s.at(trail.Processing, id), "it cannot be tried: %s", err))
+		return
+	}
+
+	dropper := "it"
+	for _, step := range steps {
+		at := s.at(trail.Processing, id, parseStepName(step.Step)...)
+		switch {
+		case step.Counts.In() > 0 && dropsByChance.MatchString(step.Step):
+			i.Outcome = trail.Unknown
+			i = i.with(at, "%s drops some lines, whatever their text", step.Step)
+		case step.Counts.Errors > 0:
+			i = i.with(at, "%s fails: %s", step.Step, step.Last.Error)
+		}
+
+		if step.Counts.Dropped > 0 { // a nested stage comes after its parent
+			dropper = step.Step
+		}
+	}
+
+	if len(output) == 0 {
+		s.end(trail.Dropped, i.with(s.at(trail.Processing, id, parseStepName(dropper)...), "%s drops the line", dropper))
+		return
+	}
+
+	i.labels = output[0].Labels
+	if i.line != "" {
+		i.line = output[0].Text
+	}
+	s.forward(ctx, i.with(s.at(trail.Processing, id), "passes"), id)
+}
+
+var dropsByChance = regexp.MustCompile(`^stage .*\b(sampling|limit)\)$`)
+
+// parseStepName returns the block of an account such as "stage 4.2 (drop)" or "rule 1 (keep job)".
+func parseStepName(step string) (blocks []graph.BlockIndex) {
+	name, rest, _ := strings.Cut(step, " ")
+	numbers, _, _ := strings.Cut(rest, " ")
+	for number := range strings.SplitSeq(numbers, ".") {
+		if n, err := strconv.Atoi(number); err == nil {
+			blocks = append(blocks, graph.BlockIndex{Name: name, Index: n - 1})
+		}
+	}
+	return blocks
+}
