@@ -105,7 +105,11 @@ func TestResponsesMatchUpstreamReceiver(t *testing.T) {
 	f("POST", "/v1/traces", "application/x-protobuf", "\xff\xff")
 	f("POST", "/v1/traces", "text/plain", "")
 	f("GET", "/v1/traces", "", "")
-	f("POST", "/v1/logs", "application/json", "{}") // there is no output for them
+
+	// The library's 404 gives no reason.
+	if got := send(ours, "POST", "/v1/logs", "application/json", "{}"); !strings.HasPrefix(got, "404 ") || !strings.Contains(got, "nologs") {
+		t.Errorf("a signal without an output: %s", got)
+	}
 
 	// The library responds with 400, after which senders drop the data instead of splitting it.
 	if got := send(ours, "POST", "/v1/traces", "application/x-protobuf", strings.Repeat("x", 20<<20+1)); !strings.HasPrefix(got, "413 ") {

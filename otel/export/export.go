@@ -121,7 +121,8 @@ var (
 		"total ignored", "entry too far behind", "has timestamp too", "max entry size", "structured metadata", // Loki
 		"err-mimir-", "failed pushing to ingester", // Mimir
 	}
-	undecodableTexts = []string{
+	unstoredTexts = []string{
+		"too old sample", "out of bounds", "out of order sample", "duplicate sample", // Prometheus
 		"proto:", "unmarshal", "cannot parse", "failed to parse", "failed to decode", "invalid utf-8",
 	}
 )
@@ -133,11 +134,12 @@ func interpretRejection(a deliver.Answer, items int) otel.Reply {
 	case a.Outcome != deliver.Rejected:
 	case containsAny(a.Text, partialTexts...):
 		r.Stored = otel.StoredValid
+		r.Rejected = min(1, items) // a lower bound
 		if _, count, ok := strings.Cut(a.Text, "total ignored: "); ok {
-			_, _ = fmt.Sscanf(count, "%d", &r.Rejected) // without a number all items count as rejected
+			_, _ = fmt.Sscanf(count, "%d", &r.Rejected)
 			r.Rejected = min(max(r.Rejected, 0), items)
 		}
-	case containsAny(a.Text, undecodableTexts...):
+	case containsAny(a.Text, unstoredTexts...):
 		r.Stored = otel.StoredNothing
 	}
 	return r

@@ -170,6 +170,9 @@ type Endpoint struct {
 
 	FailingTenants *FailingTenants `json:"failingTenants,omitempty"` // nil if no tenant fails, or all do
 
+	// WaitingTenants has the last error, or "", of each tenant with a backlog in a queue of its own.
+	WaitingTenants map[string]string `json:"-"`
+
 	// The state of the endpoint in a cluster.
 	Behind     time.Duration `json:"behind,omitempty"`     // time that the oldest item of Backlog has been queued, without rejected tenants
 	WaitsFor   string        `json:"waitsFor,omitempty"`   // node whose older items must arrive first

@@ -22,11 +22,14 @@ const (
 
 // postOrRepeat sends recs, and does so again if the request takes far longer than usual. Ordered data would
 // otherwise wait behind it until the timeout. Its receivers ignore a second item with the same labels and time.
-func (s queueSender) postOrRepeat(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+//
+// start is that of the last request. Otherwise a hang would count as the usual latency, and delay the next repeat.
+func (s queueSender) postOrRepeat(ctx context.Context, recs []queue.Record, try deliver.Try) (a deliver.Answer, start time.Time) {
+	start = time.Now()
 	route := &s.set.route
 	usual := route.loadAccepted()
 	if s.set.queue.Unordered || try.Before > 0 || usual.start.IsZero() {
-		return s.Signal.Post(ctx, recs, try)
+		return s.Signal.Post(ctx, recs, try), start
 	}
 
 	first, cancel := context.WithCancel(ctx)
@@ -37,16 +40,17 @@ func (s queueSender) postOrRepeat(ctx context.Context, recs []queue.Record, try 
 		}
 	})
 
-	a := s.Signal.Post(first, recs, try)
+	a = s.Signal.Post(first, recs, try)
 	timer.Stop()
 	if !a.Unheard || first.Err() == nil || ctx.Err() != nil {
-		return a
+		return a, start
 	}
 
+	start = time.Now()
 	try.Resent = true
 	a = s.Signal.Post(ctx, recs, try)
 	a.Repeated = true
-	return a
+	return a, start
 }
 
 // tryPayRepeat reports whether a request may be repeated early.

@@ -25,15 +25,13 @@ func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.
 		return s.set.postQuarantined(ctx, recs, try)
 	}
 
-	start := time.Now()
 	isShared := s.isShared()
-
-	var a deliver.Answer
+	post := s.postOrRepeat
 	if isShared {
-		a = s.postUnlessHanging(ctx, recs, try)
-	} else {
-		a = s.postOrRepeat(ctx, recs, try)
+		post = s.postUnlessHanging
 	}
+
+	a, start := post(ctx, recs, try)
 	if ctx.Err() != nil {
 		return a
 	}
@@ -69,7 +67,7 @@ const hangCheckInterval = 500 * time.Millisecond
 var errHanging = errors.New("the receiver does not respond for this tenant")
 
 // postUnlessHanging sends recs, and cancels the request if its tenant has to move meanwhile.
-func (s queueSender) postUnlessHanging(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+func (s queueSender) postUnlessHanging(ctx context.Context, recs []queue.Record, try deliver.Try) (deliver.Answer, time.Time) {
 	start := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
 
@@ -85,7 +83,7 @@ func (s queueSender) postUnlessHanging(ctx context.Context, recs []queue.Record,
 		cancel(errHanging)
 	})
 
-	a := s.postOrRepeat(ctx, recs, try)
+	a, lastStart := s.postOrRepeat(ctx, recs, try)
 	cancel(nil)
 	if !timer.Stop() {
 		<-watched
@@ -95,7 +93,7 @@ func (s queueSender) postUnlessHanging(ctx context.Context, recs []queue.Record,
 		a.Text = errHanging.Error()
 		a.Failure.Detail = a.Text
 	}
-	return a
+	return a, lastStart
 }
 
 // applyTenantPolicy decides about the tenant of a request that began at start and has got the response

@@ -20,6 +20,13 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 		s = s.Plus(qs.sumStatus(deliver.Totals{}, now))
 	}
 
+	s.WaitingTenants = map[string]string{}
+	for tenant, q := range e.ListTenantQueues(now) {
+		if q.Backlog > 0 {
+			s.WaitingTenants[tenant] = q.Err
+		}
+	}
+
 	s.URL = e.settings.Load().Place.Redacted()
 	s.HandedOver = e.handedOver.Load()
 	return s

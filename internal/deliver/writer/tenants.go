@@ -219,6 +219,7 @@ func (qs *queueSet) findCoordinator(tenantHash string) *coordinator {
 type TenantQueue struct {
 	Backlog int64         // items
 	Lag     time.Duration // age of the oldest item
+	Err     string        // of the last request
 }
 
 // ListTenantQueues returns the tenants that have a queue of their own.
@@ -230,7 +231,7 @@ func (e *Endpoint) ListTenantQueues(now time.Time) map[string]TenantQueue {
 		for _, r := range qs.side.listByTenant(own.tenantHash) {
 			sum = sum.Plus(r.Status(deliver.Totals{}, now))
 		}
-		queues[own.label] = TenantQueue{Backlog: sum.Backlog, Lag: sum.Lag}
+		queues[own.label] = TenantQueue{Backlog: sum.Backlog, Lag: sum.Lag, Err: sum.Err}
 	}
 	return queues
 }

@@ -125,6 +125,27 @@ func TestAReceiverThatBecomesSlowGetsFewRepeats(t *testing.T) {
 	})
 }
 
+func TestAHangDoesNotDelayTheNextRepeat(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		var begun atomic.Int64
+		f.trouble = func(string) (time.Duration, deliver.Answer) {
+			if n := begun.Add(1); n == 2 || n == 4 {
+				return 30 * time.Second, deliver.Answer{}
+			}
+			return 0, deliver.Answer{}
+		}
+
+		f.start("a", nil)
+		for range 20 {
+			if err := f.write(t.Context(), "a", "/a"); err != nil {
+				t.Fatal(err)
+			}
+			f.wait(time.Second)
+		}
+		f.checkComplete()
+	})
+}
+
 func TestABatchThatHasWaitedForAPausedNodeMayBeADuplicate(t *testing.T) {
 	f := func(age time.Duration, want int64) {
 		t.Helper()

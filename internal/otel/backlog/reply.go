@@ -27,7 +27,7 @@ type Extent uint8
 // The extents.
 const (
 	StoredUnknown Extent = iota
-	StoredNothing        // it could not decode the request
+	StoredNothing        // it could not decode the request, or has rolled it back
 	StoredValid          // all valid items, as Loki and Mimir do
 )
 
@@ -45,21 +45,32 @@ func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer
 	isJoined := len(recs) > 1
 	switch {
 	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
+		r.DropReason = cmp.Or(r.DropReason, r.Code, "partial_success")
 		q.shared.counters.addSent(record.Join(recs).Request, r)
 		a.Outcome = deliver.Stored
-		a.Code = cmp.Or(r.DropReason, "partial_success")
+		a.Code = r.DropReason
 	case isJoined && a.Outcome == deliver.TooLarge:
 		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
 	case isJoined && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
 		isJoined && (a.Broken || a.Limited != 0):
 		a.Outcome = deliver.Divide
-	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
+	case a.Outcome == deliver.Rejected && r.Stored == StoredNothing && e.Items > 1 && hasSeveralTargets(e.Request),
+		a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge:
 		a.Outcome = deliver.Rejected
 	}
 	return a
+}
+
+// hasSeveralTargets reports whether a request has the metrics of several service instances.
+func hasSeveralTargets(r wire.Request) bool {
+	instances := map[string]bool{}
+	for instance := range r.ByInstance() {
+		instances[instance] = true
+	}
+	return r.Signal == wire.Metrics && len(instances) > 1
 }
 
 // narrowLimit keeps a limit on some series or streams from pausing all requests, as a rate limit does.

@@ -4,7 +4,10 @@ import (
 	"slices"
 	"testing"
 
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/otel/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -26,4 +29,27 @@ func TestFailedRequestIsRetriedSplitOrDropped(t *testing.T) {
 	f(2, deliver.Answer{Outcome: deliver.Failed}, deliver.Failed)
 	f(2, deliver.Answer{Outcome: deliver.TooLarge}, deliver.Divide)
 	f(1, deliver.Answer{Outcome: deliver.TooLarge}, deliver.Rejected)
+}
+
+func TestRolledBackMetricsAreDividedByTarget(t *testing.T) {
+	f := func(want deliver.Outcome, instances ...string) {
+		t.Helper()
+		metrics := pmetric.NewMetrics()
+		for _, instance := range instances {
+			r := metrics.ResourceMetrics().AppendEmpty()
+			r.Resource().Attributes().PutStr("service.instance.id", instance)
+			r.ScopeMetrics().AppendEmpty().Metrics().AppendEmpty().SetEmptyGauge().DataPoints().AppendEmpty()
+		}
+		body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(metrics)
+		rec := record.Entry{Request: wire.Request{Signal: wire.Metrics, Items: len(instances), Body: body}}.Encode(queue.Record{})
+
+		q := &signalQueue{signal: wire.Metrics}
+		rejection := Reply{Answer: deliver.Answer{Outcome: deliver.Rejected}, Stored: StoredNothing}
+		if got := q.handleFailure([]queue.Record{rec}, rejection).Outcome; got != want {
+			t.Errorf("%v: got %s, want %s", instances, got, want)
+		}
+	}
+
+	f(deliver.Divide, "a", "b")
+	f(deliver.Rejected, "a", "a")
 }
