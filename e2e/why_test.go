@@ -186,6 +186,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("quiet", "0 lines read", logs+"/empty.log")
 	f("dropped", at("drop stage")+"stage 3.1", logs+"/app.log", "--line=GET /healthz")
 	f("dropped", at("line rule")+"rule 1", logs+"/app.log", "--line=level=debug given")
+	f("dropped", at("line rule")+"rule 1", `{job="app",level="debug"}`, "--line=level=debug given")
 	f("waiting", "Maintenance", logs+"/audit.txt", "--line=given")
 	f("unknown", "no line is given", "app.log")
 	f("sent", `level="info"} to .*tenant "shop"`, logs+"/app.log", "--line=level=info given")

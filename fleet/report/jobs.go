@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -60,6 +61,7 @@ type Job struct {
 	App       string  `json:"app,omitempty"` // NAMESPACE/NAME of the targets' application in Kubernetes
 	Component string  `json:"component"`
 	IsLog     bool    `json:"log,omitempty"`
+	IsOfPod   bool    `json:"ofPod,omitempty"` // the files are those of pods or containers, and end with them
 	Samples   float64 `json:"samplesPerSecond,omitempty"`
 }
 
@@ -95,6 +97,7 @@ func (r *Reporter) countJobs() []Job {
 	table := r.local.countOwned()
 	for _, s := range r.logs.listSources() {
 		key := Job{Name: s.Labels.Get(model.JobLabel), Component: s.Component, IsLog: true}
+		key.IsOfPod = s.Labels.Has("pod") || strings.Contains(s.Name, "/pods/") || strings.Contains(s.Name, "/containers/")
 		switch {
 		case !s.IsFile:
 		case s.Open:

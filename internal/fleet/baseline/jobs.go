@@ -26,7 +26,7 @@ func (c *comparison) sumJobs(f *report.Fleet) map[report.Job]report.Counts {
 	}
 
 	for _, j := range slices.DeleteFunc(f.ListJobs(), c.isRemovedJob) {
-		if j.Name != "" && !isInForeach(j.Name) {
+		if j.Name != "" && !j.IsOfPod && !isInForeach(j.Name) {
 			add(report.Job{Name: c.findName(j.Name), IsLog: j.IsLog}, j.Counts) // by default, a job is named after its component
 		}
 		if j.App != "" {
@@ -59,10 +59,8 @@ func (c *comparison) listLostJobs() (list []report.Problem, pending []string) {
 		now, exists := after[key]
 		hasWorked := old.Up > 0 || (old.Unknown > 0 && !exists)
 
-		// The job of a pod's log ends with the pod. A wrong path leaves a pattern without files.
-		hasEnded := key.IsLog && key.Name != "" && !exists
 		switch {
-		case !hasWorked || now.Up > 0 || hasEnded:
+		case !hasWorked || now.Up > 0:
 		case now.Unknown == 0:
 			list = append(list, report.NewLostJobProblem(key, describeLoss(key, old.Up+old.Unknown)))
 		case !key.IsLog && c.measureAge() < maxFirstScrape:

@@ -12,7 +12,7 @@ const withJobs = `{"verdict": [], "problems": [
 	{"name": "pods", "app": "eu/cart", "component": "scrape.all", "up": 2},
 	{"name": "pods", "app": "eu/mail", "component": "scrape.all", "up": 3},
 	{"name": "web", "component": "file.all", "log": true, "up": 4},
-	{"name": "cron", "component": "file.all", "log": true, "up": 5}]}]}`
+	{"name": "cron", "component": "file.all", "log": true, "ofPod": true, "up": 5}]}]}`
 
 func TestVanishedJobsAndNewReasonsFail(t *testing.T) {
 	f := func(want string, edits ...string) {
@@ -25,6 +25,7 @@ func TestVanishedJobsAndNewReasonsFail(t *testing.T) {
 	f("", `"up": 8`, `"up": 1`)
 	f("", "scrape.all", "operator.all")
 	f("", `"cron"`, `"web"`) // its pod has ended
+	f("warning job-lost", `"web"`, `"cron"`)
 	f("pending shop", `"up": 8`, `"unknown": 8`)
 	f("warning job-lost", `"shop"`, `"pods"`)
 	f("warning job-lost", "eu/cart", "eu/mail")

@@ -31,9 +31,10 @@ func (q Query) Parse() (selector.Selector, error) {
 
 	s, err := selector.Parse(q.Text)
 	isBare := !selector.Like(q.Text)
+	isExpression := strings.HasSuffix(q.Text, ")") && !path.IsAbs(q.Text)
 	mayBeLog := err != nil || q.Line != "" || strings.ContainsAny(q.Text, "/.")
 	switch {
-	case err == nil && len(s) == 0:
+	case err == nil && len(s) == 0, isExpression:
 		return nil, errors.New(`name a metric such as orders_total{job="shop"}, or the path of a log`)
 	case isBare && mayBeLog:
 		return nil, nil

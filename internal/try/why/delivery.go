@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
@@ -65,12 +64,11 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	}
 	i = i.with(at, "%s to %s", formatLabels(i.labels), destination)
 
-	isSeries := i.labels.Has(model.MetricNameLabel)
 	switch {
 	case i.Outcome != trail.Sent:
 	case i.isUncertain:
 		i.Outcome = trail.Unknown
-	case isSeries && !s.wanted.Matches(i.labels):
+	case !s.wanted.Matches(i.labels):
 		i.Outcome = trail.Renamed
 		i = i.with(at, "the query does not match these labels")
 	case i.loss != "" && (names(i.loss, i.labels) || !s.isActive(c.ID, i.labels)):
@@ -79,11 +77,20 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		return
 	}
 
-	outcome, text := judgeEndpoint(endpoints[n], s.Status.Findings, i.labels, tenant)
+	outcome, text := judgeQueue(endpoints[n], tenant)
+	if lossOutcome, loss := judgeLosses(endpoints[n], s.Status.Findings, i.labels); outcome == "" || lossOutcome == trail.Rejected {
+		outcome = lossOutcome
+		text = loss
+	}
+
 	writer, canTell := pipeline.ComponentAs[rejectionFinder](s.Pipeline, c.ID)
-	if outcome == "" && canTell && writer.IsRejected(n, i.labels, ownTenant) {
+	if outcome != trail.Rejected && canTell && writer.IsRejected(n, i.labels, ownTenant) {
 		outcome = trail.Rejected
-		text = "rejected; the last response was " + endpoints[n].LastFailure
+		text = "rejected; the last response was " + cmp.Or(findTenantError(endpoints[n], tenant), endpoints[n].LastFailure)
+	}
+
+	if outcome == trail.Unknown && i.Outcome != trail.Sent { // an earlier step knows more
+		outcome = i.Outcome
 	}
 	s.end(cmp.Or(outcome, i.Outcome), i.with(at, "%s", text))
 }
@@ -95,43 +102,64 @@ func (s *search) isActive(writer string, series labels.Labels) bool {
 // maxDelay is the delay that the status tolerates.
 const maxDelay = 8 * time.Second
 
-// judgeEndpoint returns the state of an endpoint for an item. The outcome is empty if no error is known to
-// concern it.
-func judgeEndpoint(e status.Endpoint, findings []accounting.Finding, item labels.Labels, tenant string) (trail.Outcome, string) {
-	doubt := ""
+// judgeLosses returns whether the recent losses of an endpoint concern an item. The outcome is empty if all of
+// them are known to be about others.
+func judgeLosses(e status.Endpoint, findings []accounting.Finding, item labels.Labels) (outcome trail.Outcome, text string) {
+	text = "sent without a known error"
 	for _, f := range findings {
 		if f.Kind != accounting.Discards || f.Component != e.Component || f.Endpoint != e.URL {
 			continue
 		}
 
 		reason := strings.TrimSuffix(f.Reason+": "+f.Response, ": ")
-		if names(f.Example+" "+f.Response, item) {
+		switch {
+		case names(f.Example+" "+f.Response, item):
 			return trail.Rejected, "rejected: " + reason
-		}
-		doubt += fmt.Sprintf("; the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
-	}
-
-	for _, t := range e.Tenants {
-		if t.Name == tenant && t.Err != "" && t.Backlog > 0 {
-			return trail.Waiting, "waiting, because the tenant's requests fail: " + t.Err
+		case f.Example == "" && !strings.Contains(f.Response, "{"):
+			outcome = trail.Unknown
+			text = fmt.Sprintf("the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
+		case outcome == "":
+			text = "sent without a known error; the receiver rejects other data, which divvy fleet status names"
 		}
 	}
+	return outcome, text
+}
 
+// judgeQueue returns the state of a tenant's queue. The outcome is empty if it delivers in time.
+func judgeQueue(e status.Endpoint, tenant string) (trail.Outcome, string) {
+	tenantErr, hasOwnQueue := e.WaitingTenants[tenant]
 	isBehind := e.Delay() > maxDelay
+	isMainCurrent := e.Behind <= maxDelay
+
 	switch {
-	case report.HasFailingTenants(e) && e.FailingTenants.First[0].Name != tenant:
+	case e.Via != "":
+		return trail.Unknown, fmt.Sprintf("handed to node %s, because this node's requests fail; see divvy fleet status", e.Via)
+	case tenantErr != "":
+		return trail.Waiting, "waiting, because the tenant's requests fail: " + tenantErr
+	case hasOwnQueue && isBehind:
+		return trail.Waiting, "waiting behind the tenant's older data, which may be on another node; see divvy fleet status"
+	case isBehind && isMainCurrent && e.Apart > 0:
+		return trail.Unknown, fmt.Sprintf("some %s are waiting, perhaps this one: %s", e.Units(), e.LastFailure)
+	case len(e.WaitingTenants) > 0 && isMainCurrent && e.WaitingTenants[""] == "": // only other tenants fail
 	case e.Refused:
-		return trail.Rejected, "rejected: " + e.Err
+		return trail.Rejected, "rejected: " + cmp.Or(findTenantError(e, tenant), e.Err)
 	case isBehind && e.WaitsFor != "":
 		return trail.Waiting, "waiting for the older data of node " + e.WaitsFor
-	case isBehind && e.Behind <= maxDelay && e.LastFailure != "": // the main queue is current
-		return trail.Unknown, fmt.Sprintf("some %s or tenants are waiting, perhaps this one: %s", e.Units(), e.LastFailure)
-	case e.Err != "" && e.Via == "":
+	case e.Err != "":
 		return trail.Waiting, "waiting, because requests fail: " + e.Err
 	case isBehind:
 		return trail.Waiting, fmt.Sprintf("waiting: the queue is %s behind", e.Delay().Round(time.Second))
 	}
-	return "", "sent without a known error" + doubt
+	return "", ""
+}
+
+func findTenantError(e status.Endpoint, tenant string) string {
+	for _, t := range e.Tenants {
+		if t.Name == tenant {
+			return t.Err
+		}
+	}
+	return ""
 }
 
 var nameSeparator = regexp.MustCompile(`[\s"'\\{}(),=]+`)

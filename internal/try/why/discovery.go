@@ -51,6 +51,7 @@ func (s *search) searchDiscovery() {
 		i = i.with(anywhere, "never found: no log has this name, and no pattern matches it%s", describeSimilar(s.query.Text, s.searchPatterns()))
 	} else {
 		i = i.with(anywhere, "never found: no target or log has these labels%s", describeSimilar(s.findValue(model.JobLabel), s.listJobs()))
+		i = i.with(anywhere, "if a page, rule or stage sets them later, ask for the metric's name or the log's path alone")
 		i = s.searchMonitors(i)
 	}
 
@@ -73,12 +74,15 @@ func (s *search) listJobs() (jobs []string) {
 // searchDropped ends a trail for each rule of a component that drops a target like the wanted one.
 func (s *search) searchDropped(id string, r component.Relabeller) {
 	feedsJob := s.feedsJob(id)
+	c, _ := s.Pipeline.Component(id)
+	isUnused := len(c.ReferencedBy) == 0 && c.ModuleID == "" && !s.Pipeline.FindKind(id).Traits.Has(trait.Scrapes)
+
 	found := 0
 	traces := r.Explain(func(before, after labels.Labels) bool {
 		if before.IsEmpty() { // monitors ask in this way whether to compute their dropped targets
 			return len(s.wanted) > 0
 		}
-		if !after.IsEmpty() || !s.resembles(before, feedsJob) {
+		if (!after.IsEmpty() && !isUnused) || !s.resembles(before, feedsJob) {
 			return false
 		}
 
@@ -87,15 +91,15 @@ func (s *search) searchDropped(id string, r component.Relabeller) {
 	})
 
 	for _, t := range traces {
-		last := len(t.Steps) - 1
-		if last < 0 {
-			continue
-		}
-
 		name := cmp.Or(t.Before.Get(match.Path), t.Before.Get(model.AddressLabel))
 		i := newItem(t.Before, trail.SimilarInput).with(trail.Step{Stage: trail.Discovery}, "found %s", name)
-		at := s.at(trail.Discovery, id, graph.BlockIndex{Name: "rule", Index: last})
-		s.end(trail.Dropped, i.with(at, "rule %d (%s) drops the target", last+1, t.Steps[last].Rule))
+
+		if isUnused {
+			s.end(trail.Dropped, i.with(s.at(trail.Discovery, id), "no component uses its output"))
+		} else if last := len(t.Steps) - 1; last >= 0 {
+			at := s.at(trail.Discovery, id, graph.BlockIndex{Name: "rule", Index: last})
+			s.end(trail.Dropped, i.with(at, "rule %d (%s) drops the target", last+1, t.Steps[last].Rule))
+		}
 	}
 }
 

@@ -12,12 +12,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
 // quietAfter is the time without a write after which a file is quiet.
@@ -31,7 +35,7 @@ func (s *search) followLogs(ctx context.Context) {
 
 	for _, l := range s.Logs {
 		isNamed := l.Name == name || (mayBePart && strings.Contains(l.Name, name))
-		isSelected := len(s.wanted) > 0 && s.wanted.Matches(l.Labels)
+		isSelected := s.maySelect(l.Labels)
 		isFailingParent := l.Err != "" && strings.HasPrefix(name, l.Name+"/")
 		if !isNamed && !isSelected && !isFailingParent {
 			continue
@@ -43,6 +47,13 @@ func (s *search) followLogs(ctx context.Context) {
 			s.followLog(ctx, l)
 		}
 	}
+}
+
+// maySelect reports whether a log has some labels of the query. Stages and writers may add the others.
+func (s *search) maySelect(lset labels.Labels) bool {
+	isPresent := func(m *labels.Matcher) bool { return lset.Has(m.Name) }
+	isOfMetric := func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel }
+	return s.mayMatch(lset) && slices.ContainsFunc(s.wanted, isPresent) && !slices.ContainsFunc(s.wanted, isOfMetric)
 }
 
 func (s *search) followLog(ctx context.Context, l status.Source) {
@@ -68,10 +79,15 @@ func (s *search) followLog(ctx context.Context, l status.Source) {
 		isQuiet = isQuiet || idle >= quietAfter
 	}
 
+	c, _ := s.Pipeline.Component(l.Component)
+	if fromEnd := rules.Field(c.Arguments, "tail_from_end"); fromEnd.IsValid() && fromEnd.Bool() {
+		progress += "; tail_from_end has skipped the lines from before the first start"
+	}
+
 	switch {
 	case l.State() == status.SourceBehind:
 		i.Outcome = trail.Waiting
-		progress += fmt.Sprintf("; reading is %s behind", l.Lag.Round(time.Second))
+		progress += fmt.Sprintf("; reading is %s behind, or the last line has no newline yet", l.Lag.Round(time.Second))
 	case isQuiet:
 		i.Outcome = trail.Quiet
 		progress = "the log is quiet: " + progress
@@ -98,6 +114,10 @@ func (s *search) processLine(ctx context.Context, i item, id string) {
 		case step.Counts.In() > 0 && dropsByChance.MatchString(step.Step):
 			i.Outcome = trail.Unknown
 			i = i.with(at, "%s drops some lines, whatever their text", step.Step)
+			if step.Counts.Dropped > 0 {
+				s.end(trail.Unknown, i)
+				return
+			}
 		case step.Counts.Errors > 0:
 			i = i.with(at, "%s fails: %s", step.Step, step.Last.Error)
 		}

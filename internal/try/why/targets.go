@@ -144,6 +144,8 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	case p.err != nil:
 		s.end(trail.Unknown, i.with(at, "its page could not be read within %s: %s", timeout, condition.Summarise(p.err)))
 	case len(p.series) > 0:
+	case p.names[name] && s.findValue(model.BucketLabel)+s.findValue(model.QuantileLabel) != "":
+		s.end(trail.NotExposed, i.with(at, "%s is on the page, but not with these labels; in le and quantile, 1 becomes 1.0", name))
 	case p.names[name]:
 		s.end(trail.NotExposed, i.with(at, "%s is on the page, but not with these labels", name))
 	default:

@@ -144,7 +144,7 @@ func describeSimilar(wanted string, names []string) string {
 	matcher := difflib.NewMatcher(nil, strings.Split(wanted, ""))
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		matcher.SetSeq1(strings.Split(name, ""))
-		if wanted != "" && (strings.Contains(name, wanted) || matcher.Ratio() >= minRatio) {
+		if wanted != "" && name != wanted && (strings.Contains(name, wanted) || matcher.Ratio() >= minRatio) {
 			ratios[name] = matcher.Ratio()
 		}
 	}
