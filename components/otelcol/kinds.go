@@ -364,7 +364,7 @@ func (k *kind) toComponentKind() kinds.Kind {
 	case "otelcol.auth.headers":
 		described.Lint = k.lintHeaders
 	case "otelcol.receiver.otlp":
-		described.Lint = k.lintURLPaths
+		described.Lint = k.lintOTLP
 	}
 	return described
 }

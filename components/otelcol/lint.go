@@ -71,12 +71,20 @@ func (k *kind) lintHeaders(arguments any) (found []component.Mistake) {
 	return found
 }
 
-// lintURLPaths finds two signals that otelcol.receiver.otlp would receive at one path.
-func (k *kind) lintURLPaths(args any) []component.Mistake {
+func lacksProtocol(c *otlpreceiver.Config) bool {
+	return !c.Protocols.GRPC.HasValue() && !c.Protocols.HTTP.HasValue()
+}
+
+// lintOTLP finds an otelcol.receiver.otlp that receives nothing, or two signals at one path.
+func (k *kind) lintOTLP(args any) []component.Mistake {
 	cfg, _, err := k.buildConfig(args)
 	if err != nil {
 		return nil // the kind's Check reports it
 	}
+	if lacksProtocol(cfg.(*otlpreceiver.Config)) {
+		return []component.Mistake{{Text: "it receives nothing; add a grpc or an http block"}}
+	}
+
 	http := cfg.(*otlpreceiver.Config).Protocols.HTTP.Get()
 	if http == nil {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
+	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -191,6 +192,9 @@ func (k *kind) decodeConfig(m values) (component.Config, error) {
 
 	if c, ok := cfg.(*attributesprocessor.Config); ok && len(c.Settings.Actions) == 0 {
 		return cfg, nil // a no-op processor, as Grafana's chart configures it
+	}
+	if c, ok := cfg.(*otlpreceiver.Config); ok && lacksProtocol(c) {
+		return cfg, nil // Alloy accepts it; lintOTLP warns
 	}
 	return cfg, confmap.Validate(cfg)
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 )
 
 // maxFileSize limits reads, in case a path names a log file or a device.
@@ -52,4 +53,17 @@ func NameFile(path string, err error) error {
 		return err
 	}
 	return &fs.PathError{Op: "read", Path: path, Err: err}
+}
+
+// ReadSecret returns the token or password in a file, without a byte order mark and surrounding space.
+func ReadSecret(path string) (string, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+
+	if decoded, err := Decode(content); err == nil { // a password need not be text
+		content = decoded
+	}
+	return strings.TrimSpace(string(content)), nil
 }

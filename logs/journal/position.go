@@ -82,6 +82,7 @@ func newPositionFile(disk vfs.FS, dir string) *positionFile {
 
 // load returns the last valid position. Without a file it returns fs.ErrNotExist.
 func (f *positionFile) load() (position, error) {
+	f.log.RemoveOutdated()
 	records, err := f.log.Read()
 	for _, record := range slices.Backward(records) {
 		if f.saved, err = decodePosition(string(record)); err == nil {

@@ -48,6 +48,7 @@ func (s *positionStore) open(disk vfs.FS, dir string) error {
 		byName: map[string]map[*position]bool{},
 	}
 
+	s.log.RemoveOutdated()
 	records, err := s.log.Read()
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil

@@ -21,6 +21,8 @@ import (
 
 	promconfig "github.com/prometheus/common/config"
 	"github.com/spf13/pflag"
+
+	"github.com/divvy-collector/divvy/local/text"
 )
 
 // defaultAddr is the default listen address of divvy run.
@@ -163,11 +165,20 @@ func (c *apiClient) newHTTPClient() (*http.Client, error) {
 
 	cfg := promconfig.DefaultHTTPClientConfig
 	if c.Username != "" {
-		cfg.BasicAuth = &promconfig.BasicAuth{Username: c.Username, PasswordFile: c.PasswordFile}
+		password, err := text.ReadSecret(c.PasswordFile)
+		if err != nil {
+			return nil, fmt.Errorf("--password-file: %w", err)
+		}
+		cfg.BasicAuth = &promconfig.BasicAuth{Username: c.Username, Password: promconfig.Secret(password)}
 	}
 	if c.BearerTokenFile != "" {
-		cfg.Authorization = &promconfig.Authorization{Type: "Bearer", CredentialsFile: c.BearerTokenFile}
+		token, err := text.ReadSecret(c.BearerTokenFile)
+		if err != nil {
+			return nil, fmt.Errorf("--bearer-token-file: %w", err)
+		}
+		cfg.Authorization = &promconfig.Authorization{Type: "Bearer", Credentials: promconfig.Secret(token)}
 	}
+
 	cfg.TLSConfig = promconfig.TLSConfig{
 		CAFile:             c.CA,
 		CertFile:           c.Cert,

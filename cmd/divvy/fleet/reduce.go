@@ -107,6 +107,14 @@ func (s *surveyor) propose(ctx context.Context, set *queries.Set) (result reduce
 	f := reduce.Fleet{
 		Writer:         s.query.Component,
 		CountRemaining: func(removals []volume.Removal) ([]int64, error) { return s.countRemaining(ctx, removals) },
+		SurveySelected: func(other selector.Selector) (volume.Survey, error) {
+			narrow := surveyor{client: s.client, query: volume.SurveyQuery{Selector: other.String(), Component: s.query.Component}}
+			survey, err := narrow.requestSurvey(ctx, nil)
+			if err == nil && len(narrow.silent) > len(s.silent) {
+				err = fmt.Errorf("node %s has stopped responding; try again", narrow.silent[0].Name)
+			}
+			return survey, err
+		},
 	}
 
 	if f.Selector, err = selector.Parse(s.query.Selector); err != nil {

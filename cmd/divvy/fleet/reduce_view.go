@@ -167,6 +167,9 @@ func (v reductionView) showAccepted() {
 }
 
 // showBlockers prints YAML, so that a whole paragraph can be copied.
+// maxShownFindings is about what a user would accept one by one.
+const maxShownFindings = 20
+
 func (v reductionView) showBlockers() {
 	if len(v.Blockers) > 0 {
 		v.printLine("\nThese queries block further savings. Change them, or copy their paragraph to the file of --accept.")
@@ -176,6 +179,11 @@ func (v reductionView) showBlockers() {
 		r := b.Rules[0]
 		v.printLine("\n# %s series (%s): %s%s, %s",
 			human.Count(b.Saved), v.formatShare(b.Saved), r.Metric, formatMore(len(b.Rules)-1), r.Describe())
+		if len(b.Findings) > maxShownFindings {
+			v.printLine("# %d queries use them, and --json lists all. The first is %s", len(b.Findings), b.Findings[0])
+			continue
+		}
+
 		for _, f := range b.Findings {
 			v.printLine("# %s", f)
 		}

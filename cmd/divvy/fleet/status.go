@@ -181,7 +181,11 @@ func absentRows(now time.Time, f report.Fleet) (rows [][]cell) {
 	}
 
 	for _, s := range f.Silent {
-		rows = append(rows, []cell{{text: s.Name}, {"silent", bad}})
+		state := cell{"silent", bad}
+		if s.IsForeign {
+			state = cell{text: "of other software"}
+		}
+		rows = append(rows, []cell{{text: s.Name}, state})
 	}
 	return rows
 }

@@ -1,11 +1,14 @@
 package positions
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
+	"strconv"
 
+	"github.com/cespare/xxhash/v2"
 	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/internal/base/alloyid"
@@ -95,4 +98,34 @@ func Import(disk vfs.FS, name string, parse func(path, value string) error) erro
 		return nil
 	}
 	return fmt.Errorf("import positions: %w: repair %s, or remove it to read the logs again", err, name)
+}
+
+// importedName is the file with the checksum that Alloy's positions had at divvy's last start.
+const importedName = "imported.v1"
+
+// RemoveOutdated removes divvy's file of positions if Alloy has run since it was last opened, so that Alloy's
+// are imported again. The content decides, because a copy of the directory has other modification times.
+// After an error divvy's positions stay, which at worst repeats lines.
+func RemoveOutdated(disk vfs.FS, name string) {
+	entries, err := ReadAlloy(disk, path.Join(path.Dir(name), AlloyName))
+	if err != nil || len(entries) == 0 {
+		return
+	}
+
+	var sum uint64 // the entries have no order
+	for _, e := range entries {
+		sum += xxhash.Sum64String(e.Path + "\n" + e.Labels + "\n" + e.Value)
+	}
+	current := strconv.AppendUint(nil, sum, 16)
+
+	marker := path.Join(path.Dir(name), importedName)
+	previous, err := atomicfile.Read(disk, marker)
+	if bytes.Equal(previous, current) {
+		return
+	}
+
+	// The marker comes first, or a full disk would remove the positions at every start.
+	if atomicfile.Write(disk, marker, current) == nil && err == nil {
+		_ = disk.Remove(name)
+	}
 }

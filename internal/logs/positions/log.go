@@ -26,6 +26,9 @@ type Log struct {
 	buf        []byte
 }
 
+// RemoveOutdated calls the function of that name for the file of l.
+func (l *Log) RemoveOutdated() { RemoveOutdated(l.disk, l.name) }
+
 // NewFileLog returns the Log of loki.source.file in dir.
 func NewFileLog(disk vfs.FS, dir string) *Log {
 	return &Log{disk: disk, name: path.Join(dir, "positions"), codec: binaryCodec{}, minBytes: 1 << 20}

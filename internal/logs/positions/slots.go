@@ -58,6 +58,7 @@ func OpenSlots[K, P comparable](
 ) (*Slots[K, P], error) {
 	s := &Slots[K, P]{format: format, known: map[K]slot[P]{}}
 	name := path.Join(dir, "positions")
+	RemoveOutdated(disk, name)
 
 	content, err := atomicfile.Read(disk, name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -36,6 +36,7 @@ type tableFile[P any] struct {
 // OpenTable reads the table in dir. If there is none, it starts with the result of inherit.
 func OpenTable[P comparable](disk vfs.FS, dir string, inherit func() (map[string]P, error)) (*Table[P], error) {
 	t := &Table[P]{disk: disk, name: path.Join(dir, "positions.json"), known: map[string]P{}}
+	RemoveOutdated(disk, t.name)
 
 	var file tableFile[P]
 	text, err := atomicfile.Read(disk, t.name)

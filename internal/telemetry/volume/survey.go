@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 )
@@ -67,6 +68,19 @@ const severalValues = 0
 func (m *Metric) Varies(label string) bool {
 	hash, ok := m.Labels[label]
 	return ok && hash == severalValues
+}
+
+// MayMatch reports whether some series have the label of a matcher. It compares only the values of job.
+func (m *Metric) MayMatch(matcher *labels.Matcher) bool {
+	switch matcher.Name {
+	case model.JobLabel:
+		return slices.ContainsFunc(m.Jobs, matcher.Matches)
+	case model.BucketLabel:
+		return len(m.Buckets) > 0
+	}
+
+	_, hasLabel := m.Labels[matcher.Name]
+	return hasLabel || len(m.Labels) >= maxSurveyedLabels
 }
 
 // A faulty client can put IDs into names of metrics or labels, or into le. These limits keep the survey of

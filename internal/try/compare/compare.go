@@ -37,8 +37,10 @@ type Line struct {
 
 // A Target is one that the trial has scraped, whether or not its series have reached a writer.
 type Target struct {
-	Labels   labels.Labels
-	Interval time.Duration
+	Labels     labels.Labels
+	Interval   time.Duration
+	IsEmbedded bool // it is an exporter in the collector
+	IsLeftOut  bool // it is the present collector, or the receiver
 }
 
 // Options say where and for which data the output of the present collector is read.
@@ -53,4 +55,5 @@ type Options struct {
 
 	Targets  []Target      // at the end of the trial
 	External labels.Labels // of the writer
+	Tenants  []string      // of the endpoints, which are queried even if the trial sends nothing to them
 }

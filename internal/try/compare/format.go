@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -34,7 +35,12 @@ var headlines = map[Verdict]string{
 func (r Report) WriteText(w io.Writer) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s, in a trial of %s.\n", headlines[r.Judge()], r.End.Sub(r.Start).Round(time.Second))
-	if r.Judge() == Different && !r.hasUnknownDifference() {
+	for _, s := range r.Sections {
+		fmt.Fprintln(&text, s.describeExtent())
+	}
+
+	hasDifferences := slices.ContainsFunc(r.Sections, func(s Section) bool { return s.sumJobs().countUnequal() > 0 })
+	if hasDifferences && !r.hasUnknownDifference() {
 		text.WriteString("All differences are known, and link to their description.\n")
 	}
 	hasOtherJobs := slices.ContainsFunc(r.Sections, func(s Section) bool { return len(s.OtherJobs) > 0 })
@@ -59,6 +65,23 @@ func (r Report) WriteText(w io.Writer) error {
 
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// describeExtent says how much was examined.
+func (s Section) describeExtent() string {
+	sum := s.sumJobs()
+	items := fmt.Sprintf("%d %s of %s", sum.Equal+sum.countUnequal(), s.Unit, words.Count(len(s.Jobs), "job"))
+	if s.IsSampled {
+		items = "a sample of " + items
+	}
+
+	switch {
+	case s.HealthOnly > 0:
+		return fmt.Sprintf("Examined %s. For %d of %d targets, that is only their health and number of samples.", items, s.HealthOnly, s.Targets)
+	case s.Targets > 0:
+		return fmt.Sprintf("Examined %s and %s.", items, words.Count(s.Targets, "target"))
+	}
+	return "Examined " + items + "."
 }
 
 func (s Section) write(w io.Writer) {

@@ -29,6 +29,10 @@ type Section struct {
 	OtherJobs []string `json:"otherJobs"`       // that the receiver has, and that are not compared
 	Notes     []string `json:"notes,omitempty"` // about sampling, and labels that the receiver adds
 	Error     string   `json:"error,omitempty"` // why the comparison is incomplete
+
+	IsSampled  bool `json:"sampled,omitempty"`    // the largest jobs are compared in part
+	Targets    int  `json:"targets,omitempty"`    // whose health is compared
+	HealthOnly int  `json:"healthOnly,omitempty"` // those of them whose other series are outside the sample
 }
 
 // A Job counts the compared items of one job of one tenant.
@@ -53,6 +57,8 @@ type Difference struct {
 	Count    int      `json:"count"`
 	Examples []string `json:"examples"`
 	Link     string   `json:"link,omitempty"` // for a known difference, such as docs/differences.md#metrics
+
+	IsExpected bool `json:"expected,omitempty"` // it follows from the version of an embedded exporter, and loses nothing
 }
 
 // A Kind is a way in which items differ.
@@ -81,10 +87,14 @@ const (
 )
 
 // Judge returns the verdict. Data is equal only if the trial was healthy, and each section is complete
-// and has compared something.
+// and has compared something. Unlike a short-lived target, a log may have all its lines in one burst, so each
+// job of logs needs a decided line.
 func (r Report) Judge() Verdict {
-	differs := func(s Section) bool { return s.sumJobs().countUnequal() > 0 }
-	isIncomplete := func(s Section) bool { return s.Error != "" || s.sumJobs().Equal == 0 }
+	differs := func(s Section) bool { return slices.ContainsFunc(s.Jobs, Job.differs) }
+	isUndecided := func(j Job) bool { return j.Equal+j.countUnequal() == 0 }
+	isIncomplete := func(s Section) bool {
+		return s.Error != "" || s.sumJobs().Equal == 0 || (s.Signal == "logs" && slices.ContainsFunc(s.Jobs, isUndecided))
+	}
 
 	switch {
 	case slices.ContainsFunc(r.Sections, differs):
@@ -105,6 +115,16 @@ func (r Report) hasUnknownDifference() bool {
 		}
 	}
 	return false
+}
+
+func (j Job) differs() bool {
+	unexpected := j.countUnequal()
+	for _, d := range j.Differences {
+		if d.IsExpected {
+			unexpected -= d.Count
+		}
+	}
+	return unexpected > 0
 }
 
 func (j Job) countUnequal() int { return j.Missing + j.Additional + j.Changed }

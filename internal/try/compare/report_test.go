@@ -16,6 +16,7 @@ func TestDataIsEqualOnlyIfEachSignalWasCompared(t *testing.T) {
 	equal := Section{Jobs: []Job{{Equal: 1, Undecided: 1}}}
 	f(Equal, equal)
 	f(Inconclusive)
+	f(Inconclusive, Section{Signal: "logs", Jobs: []Job{{Equal: 1}, {Undecided: 50}}})
 	f(Inconclusive, equal, Section{Jobs: []Job{{Undecided: 1}}})
 	f(Inconclusive, Section{Jobs: equal.Jobs, Error: "timeout"})
 	f(Different, Section{Error: "timeout"}, Section{Jobs: []Job{{Equal: 9}, {Changed: 1}}})
@@ -25,6 +26,21 @@ func TestDataIsEqualOnlyIfEachSignalWasCompared(t *testing.T) {
 	if got := (Report{Sections: []Section{equal}, Faults: []string{"discovery fails"}}).Judge(); got != Inconclusive {
 		t.Errorf("a trial with a fault is %s", got)
 	}
+}
+
+func TestJobsOfAnOmittedSourceAreNotMissing(t *testing.T) {
+	f := func(isCollected bool, want Verdict, advice string) {
+		t.Helper()
+		s := Section{Jobs: []Job{{Name: "app", Equal: 1}, {Name: "syslog", Missing: 9}}}
+		s.ExcuseAbsentJobs("listener", nil, map[string]bool{"syslog": isCollected})
+
+		if got := (Report{Sections: []Section{s}}).Judge(); got != want || !strings.Contains(s.Error, advice) {
+			t.Errorf("%+v is %s, want %s", s, got, want)
+		}
+	}
+
+	f(false, Inconclusive, `{job!~"syslog"}`)
+	f(true, Different, "")
 }
 
 func TestTextOfItemsStaysText(t *testing.T) {

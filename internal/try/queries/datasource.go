@@ -2,6 +2,7 @@ package queries
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -27,8 +28,12 @@ func (f *File) addDataSource(o object, key string) {
 		f.plugins[lookup[string](o, "uid")] = plugin
 	}
 
+	if lookup[string](o, "jsonData", "serviceMap", "datasourceUid") != "" {
+		f.addServiceGraph(fmt.Sprintf("data source %q", lookup[string](o, "name")))
+	}
+
 	isDefinition := key == "datasources" || o["jsonData"] != nil
-	if !isDefinition || !runsPromQL(plugin) {
+	if !isDefinition || !RunsPromQL(plugin) {
 		return
 	}
 
@@ -41,8 +46,15 @@ func (f *File) addDataSource(o object, key string) {
 	})
 }
 
-func runsPromQL(plugin string) bool {
-	return strings.Contains(plugin, "prometheus") || plugin == "victoriametrics-metrics-datasource"
+// addServiceGraph stands for the queries that are built into Grafana's service graph and its table of spans.
+func (f *File) addServiceGraph(place string) {
+	f.addQuery(`{__name__=~"traces_(service_graph|spanmetrics)_.+"}`, position{place: joinPlaces(place, "service graph")})
+}
+
+// RunsPromQL reports whether the queries of a plugin of Grafana are PromQL.
+func RunsPromQL(plugin string) bool {
+	isVictoriaMetrics := strings.Contains(plugin, "victoriametrics") && !strings.Contains(plugin, "logs")
+	return strings.Contains(plugin, "prometheus") || isVictoriaMetrics
 }
 
 // findSourceName returns the UID, name or variable by which an object refers to its data source, or "".

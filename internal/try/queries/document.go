@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -58,6 +59,10 @@ var opaqueField = regexp.MustCompile(`\b(gnetId|gzipJson|binaryData):|\bkind: *"
 // addText adds the documents in the text of a part.
 func (f *File) addText(text string, p part) {
 	documents, err := decodeDocuments(text)
+	if p.isFailedExport(text, documents) {
+		f.addMissing(p.entry, "is empty, cut off or an error message; export it again, or leave it out")
+		return
+	}
 	if err != nil {
 		f.addInvalidText(text, p, err)
 		return
@@ -75,6 +80,22 @@ func (f *File) addText(text string, p part) {
 	for _, d := range documents {
 		f.addDocument(d, p)
 	}
+}
+
+// isFailedExport reports whether a file of JSON or YAML has what a failed download leaves behind. Invalid
+// YAML is more likely a template.
+func (p part) isFailedExport(text string, documents []any) bool {
+	if !hasDataExtension(p.name) {
+		return false
+	}
+	if len(documents) == 0 {
+		isJSON := filepath.Ext(strings.TrimSuffix(p.name, ".gz")) == ".json"
+		return isJSON || (p.depth == 0 && strings.TrimSpace(text) == "")
+	}
+
+	first := documents[0]
+	return cmp.Or(lookup[string](first), lookup[string](first, "message"), lookup[string](first, "error")) != "" &&
+		!isEmbeddedDocument(text)
 }
 
 func (f *File) addInvalidText(text string, p part, err error) {
@@ -158,6 +179,9 @@ func (f *File) addDocument(document any, p part) {
 	listsSources := lookup[[]any](document, "datasources") != nil
 	if !w.isUnderstood && !listsSources {
 		f.addUnrelated(fmt.Sprint(document), joinPlaces(p.entry, describeObject(document)))
+	} else if len(w.otherTexts) > 0 && !f.isFetched {
+		text := newUnreadText(strings.Join(w.otherTexts, "\n"), "names the metric outside the known queries")
+		f.mentions = append(f.mentions, &query{entry: p.entry, unread: text})
 	}
 }
 
@@ -170,6 +194,8 @@ type position struct {
 
 	dashboard  dashboard
 	source     dataSource
+	isKnown    bool // within a dashboard or a rule, whose queries are all found
+	isInPanel  bool
 	isVariable bool // the query may use Grafana's functions, such as label_values
 	queryOptions
 
@@ -205,6 +231,8 @@ type walker struct {
 	file         *File
 	part         part
 	isUnderstood bool // the document has a query for any data source
+
+	otherTexts []string // outside dashboards and rules, such as the queries of an autoscaler
 }
 
 // walk visits the value of key, or an element of that value.
@@ -234,9 +262,12 @@ func (w *walker) visitString(text, key string, at position) {
 	switch {
 	case isQuery:
 		w.isUnderstood = true
-		if at.source != otherSource {
+		if at.source != lokiSource {
+			at.source = at.findLanguage(text, key)
 			w.file.addQuery(text, at)
 		}
+	case key == "queryType" && text == "serviceMap":
+		w.file.addServiceGraph(at.describe())
 	case isEmbeddedDocument(text):
 		// kubectl apply stores a copy of the object in this annotation.
 		if key != "kubectl.kubernetes.io/last-applied-configuration" {
@@ -245,7 +276,21 @@ func (w *walker) visitString(text, key string, at position) {
 		}
 	case templateQuery.MatchString(text):
 		w.file.addUnreadText(NotUnderstood, newUnreadTemplate(text), at)
+	case !at.isKnown && strings.ContainsAny(text, "_:({"): // a plain word is a name or a kind
+		w.otherTexts = append(w.otherTexts, text)
 	}
+}
+
+// findLanguage returns the data source of a query, the value of key. Prometheus' plugin has its queries
+// in expr, and those of variables in a function.
+func (p position) findLanguage(text, key string) dataSource {
+	expression, _ := unwrapVariableQuery(text)
+	isBareVariable := p.isVariable && expression == text && !metricsCall.MatchString(text)
+
+	if (p.isInPanel && key == "query") || (isBareVariable && p.source == unknownSource) {
+		return otherSource
+	}
+	return p.source
 }
 
 func (w *walker) visitObject(o object, key string, at position) {
@@ -278,7 +323,11 @@ func (w *walker) visitObject(o object, key string, at position) {
 	w.file.addDataSource(o, key)
 	at.library = w.visitLibraryPanel(o, key, at)
 	for _, name := range slices.Sorted(maps.Keys(o)) {
-		w.walk(o[name], name, at)
+		_, isText := o[name].(string)
+		isLeftover := name == "query" && isText && lookup[string](o, "expr") != "" // of a former data source
+		if !isLeftover {
+			w.walk(o[name], name, at)
+		}
 	}
 }
 
@@ -310,6 +359,10 @@ func (p position) enter(o object, key string) position {
 	case key == "list" && lookup[string](o, "name") != "":
 		p.place = "annotation " + strconv.Quote(lookup[string](o, "name"))
 	}
+
+	isDashboard := o["panels"] != nil || o["rows"] != nil || o["elements"] != nil || o["templating"] != nil
+	p.isKnown = p.isKnown || isDashboard || key == "groups" || p.place != ""
+	p.isInPanel = p.isInPanel || key == "panels"
 
 	p.timeRange = cmp.Or(p.dashboard.findTimeRange(o), p.timeRange)
 	if isPanel {

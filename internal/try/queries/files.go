@@ -28,9 +28,10 @@ type File struct {
 	Problems []string `json:"problems"` // the parts that are not understood; the first is the worst
 	Gap      Gap      `json:"-"`        // of the first problem
 
-	queries []*query
-	unread  []*query
-	seen    map[queryKey]*query
+	queries  []*query
+	mentions []*query // texts beside the known queries, which are no Problems
+	unread   []*query
+	seen     map[queryKey]*query
 
 	dependencies  []dependency
 	definitions   []contentID
@@ -57,6 +58,13 @@ const (
 
 func newFile(path string) *File {
 	return &File{Path: path, Problems: []string{}, seen: map[queryKey]*query{}}
+}
+
+// WithFile returns a Set that also has the queries of a text.
+func (s *Set) WithFile(path string, content []byte) *Set {
+	f := newFile(path)
+	f.addContent(content, part{name: path})
+	return &Set{Files: append(slices.Clip(s.Files), f)}
 }
 
 // Read reads files, and folders with all that is below them. It fails if a file cannot be read, or
@@ -228,6 +236,15 @@ func (f *File) addQuery(text string, at position) {
 	}
 
 	q := parseQuery(text, at)
+
+	// A few other plugins accept PromQL too, but only a metric's name shows that it is meant as such.
+	if at.source == otherSource {
+		q.uses = slices.DeleteFunc(q.uses, func(u use) bool { return u.allowsAnyName() })
+		if len(q.uses) == 0 {
+			return
+		}
+	}
+
 	if at.operand != nil && q.tree != nil {
 		at.operand.trees = append(at.operand.trees, q.tree)
 	}

@@ -138,24 +138,21 @@ type dataSource int
 const (
 	unknownSource dataSource = iota
 	otherSource
+	lokiSource // never runs PromQL
 	prometheusSource
 )
-
-// otherPlugins are parts of the IDs of plugins with other languages than PromQL.
-var otherPlugins = []string{
-	"loki", "logs", "tempo", "jaeger", "zipkin", "pyroscope", "parca", "elasticsearch", "opensearch", "influx",
-	"graphite", "opentsdb", "sql", "postgres", "clickhouse", "cloudwatch", "testdata", "infinity", "__expr__",
-}
 
 // findSource returns the data source within an object, the value of key.
 func (d dashboard) findSource(o object, key string, outer dataSource) dataSource {
 	plugin := strings.ToLower(d.findPlugin(o, key))
-	isPart := func(part string) bool { return strings.Contains(plugin, part) }
+	isMixed := plugin == "datasource" || plugin == "mixed"
 
 	switch {
-	case runsPromQL(plugin):
+	case RunsPromQL(plugin):
 		return prometheusSource
-	case slices.ContainsFunc(otherPlugins, isPart):
+	case plugin == "loki":
+		return max(outer, lokiSource)
+	case plugin != "" && !isMixed && markVariables(plugin) == plugin:
 		return max(outer, otherSource)
 	}
 	return outer
@@ -171,9 +168,9 @@ func (d dashboard) findPlugin(o object, key string) string {
 	}
 
 	switch {
-	case runsPromQL(actual): // Grafana selects by the UID, so the declared type may be outdated
+	case RunsPromQL(actual): // Grafana selects by the UID, so the declared type may be outdated
 		return actual
-	case slices.Contains(otherPlugins, strings.ToLower(name)): // but "loki-metrics" may be a Prometheus
+	case strings.EqualFold(name, "loki"): // its queries look like PromQL; but "loki-metrics" may be a Prometheus
 		return cmp.Or(declared, actual, name)
 	}
 	return cmp.Or(declared, actual)

@@ -31,7 +31,7 @@ func (s *Set) loadIndex() *index {
 		s.index.recordings = map[string][]parser.Expr{}
 		s.index.uses = map[parser.Node]*use{}
 		for _, f := range s.Files {
-			for _, q := range slices.Concat(f.queries, f.unread) {
+			for _, q := range slices.Concat(f.queries, f.unread, f.mentions) {
 				s.index.add(entry{q, f})
 			}
 		}

@@ -123,8 +123,7 @@ func (q *query) addListedMetrics(pattern string) {
 	u.listed = model.MetricNameLabel
 
 	// A list that includes arbitrary names depends on no metric in particular.
-	listsAll := allowsValue(u.matchers, u.listed, "a") && allowsValue(u.matchers, u.listed, "z")
-	if !listsAll {
+	if !u.allowsAnyName() {
 		q.uses = []use{u}
 	}
 }

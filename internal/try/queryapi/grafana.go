@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/divvy-collector/divvy/internal/try/queries"
@@ -15,7 +17,7 @@ type grafanaSettings struct {
 	Datasources map[string]struct {
 		Type, UID string
 		IsDefault bool
-		JSONData  struct{ TimeInterval any }
+		JSONData  struct{ TimeInterval, ServiceMap, TracesToMetrics any }
 	}
 	UnifiedAlertingEnabled bool
 }
@@ -38,7 +40,11 @@ func (s grafanaSettings) convertToFile() object {
 			"uid":       d.UID,
 			"type":      d.Type,
 			"isDefault": d.IsDefault,
-			"jsonData":  object{"timeInterval": d.JSONData.TimeInterval},
+			"jsonData": object{
+				"timeInterval":    d.JSONData.TimeInterval,
+				"serviceMap":      d.JSONData.ServiceMap,
+				"tracesToMetrics": d.JSONData.TracesToMetrics,
+			},
 		})
 	}
 	return object{"datasources": sources}
@@ -61,7 +67,31 @@ func (c *client) fetchGrafana(ctx context.Context, settings grafanaSettings, add
 			add(queries.Document{Path: c.server.base + "/alerting/list", Place: "list of rules", Err: err})
 		}
 	}
+
+	for _, name := range slices.Sorted(maps.Keys(settings.Datasources)) {
+		if d := settings.Datasources[name]; queries.RunsPromQL(d.Type) {
+			if err := c.fetchSourceRules(ctx, d.UID, add); err != nil {
+				add(queries.Document{Path: c.server.base + "/alerting/list", Place: fmt.Sprintf("rules of data source %q", name), Err: err})
+			}
+		}
+	}
 	return ctx.Err()
+}
+
+// fetchSourceRules adds the rules that a data source evaluates, if it has a ruler. Grafana's alerting passes
+// them on only for some plugins, and its proxy for the others.
+func (c *client) fetchSourceRules(ctx context.Context, uid string, add func(queries.Document)) error {
+	for _, prefix := range []string{"/api/prometheus/", "/api/datasources/proxy/uid/"} {
+		path := prefix + url.PathEscape(uid) + "/api/v1/rules"
+		page, err := c.fetchRulePage(ctx, path, "")
+		if err == nil {
+			return c.fetchRules(ctx, path, page, add)
+		}
+		if status := findStatus(err); status != http.StatusNotFound && status != http.StatusBadRequest {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *client) fetchLibraryPanels(ctx context.Context, add func(queries.Document)) error {

@@ -1,14 +1,16 @@
 package queryapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/local/text"
 )
 
 // A server is a URL with its options. Credentials belong to one URL, so they cannot reach another.
@@ -115,11 +117,11 @@ func (s server) loadToken(getenv func(string) string) (config.Secret, error) {
 			return "", errors.New("the variable of token-env is not set; export it, and give its name without $")
 		}
 	case s.tokenFile != "":
-		content, err := os.ReadFile(s.tokenFile)
+		var err error
+		token, err = text.ReadSecret(s.tokenFile)
 		if err != nil {
-			return "", fmt.Errorf("read token-file: %w", errors.Unwrap(err))
+			return "", fmt.Errorf("read token-file: %w", cmp.Or(errors.Unwrap(err), err))
 		}
-		token = strings.TrimSpace(string(content))
 		if token == "" {
 			return "", errors.New("token-file is empty")
 		}

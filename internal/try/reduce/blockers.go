@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/try/queries"
 )
 
-// A Blocker is a further saving that only a few queries prevent.
+// A Blocker is a further saving that some queries prevent.
 type Blocker struct {
 	Saved    int64             `json:"saved"`
 	Rules    []Rule            `json:"rules"` // with the same action; the findings are those of the first
@@ -85,7 +85,7 @@ func (p *proposer) listMixtures(candidates []Rule) (blockers []Blocker) {
 
 func hasFewFindings(r Rule) bool { return len(r.Findings) > 0 && len(r.Findings) <= maxBlockers }
 
-// listBlockedRules returns the rules with few findings, for the metrics with the most remaining series first.
+// listBlockedRules returns the rules with findings, for the metrics with the most remaining series first.
 func (p *proposer) listBlockedRules(rules []Rule, remaining map[string]int64) (blocked []Rule) {
 	names := slices.SortedFunc(maps.Keys(remaining), func(a, b string) int {
 		return cmp.Or(cmp.Compare(remaining[b], remaining[a]), cmp.Compare(a, b))
@@ -105,7 +105,7 @@ func (p *proposer) listBlockedRules(rules []Rule, remaining map[string]int64) (b
 			blocked = append(blocked, p.checkWiderAggregations(m, rules)...)
 		}
 	}
-	return slices.DeleteFunc(blocked, func(r Rule) bool { return !hasFewFindings(r) })
+	return slices.DeleteFunc(blocked, func(r Rule) bool { return len(r.Findings) == 0 })
 }
 
 // checkWiderAggregations returns aggregations of a metric, with their results beside the other rules.
@@ -168,7 +168,8 @@ func (b Blocker) rate() float64 {
 	return rate
 }
 
-// pickBlockers returns the best blockers. They share no metric, so that their savings add up.
+// pickBlockers returns the best blockers with few findings, which share no metric, so that their savings
+// add up. It adds the largest of all, which may be the reason why nothing is saved.
 func pickBlockers(all []Blocker) []Blocker {
 	slices.SortStableFunc(all, func(a, b Blocker) int { return cmp.Compare(b.rate(), a.rate()) })
 
@@ -176,7 +177,8 @@ func pickBlockers(all []Blocker) []Blocker {
 	isPicked := map[string]bool{}
 	for _, b := range all {
 		overlaps := slices.ContainsFunc(b.Rules, func(r Rule) bool { return isPicked[r.Metric] })
-		if overlaps || b.Saved < minBlockedSeries || len(picked) == maxBlockers {
+		isWorthwhile := b.Saved >= minBlockedSeries && len(b.Findings) <= maxBlockers
+		if overlaps || !isWorthwhile || len(picked) == maxBlockers {
 			continue
 		}
 
@@ -186,6 +188,14 @@ func pickBlockers(all []Blocker) []Blocker {
 		}
 	}
 
-	slices.SortStableFunc(picked, func(a, b Blocker) int { return cmp.Compare(b.Saved, a.Saved) })
+	bySaving := func(a, b Blocker) int { return cmp.Compare(b.Saved, a.Saved) }
+	if len(all) > 0 {
+		largest := slices.MinFunc(all, bySaving)
+		if largest.Saved >= minBlockedSeries && !isPicked[largest.Rules[0].Metric] {
+			picked = append(picked, largest)
+		}
+	}
+
+	slices.SortStableFunc(picked, bySaving)
 	return picked
 }

@@ -24,6 +24,9 @@ type Fleet struct {
 	Writer   string        // the ID of the sending component; empty: all
 	Survey   volume.Survey // of the selected series of that writer
 
+	// SurveySelected returns the Survey of the series that another selector selects.
+	SurveySelected func(selector.Selector) (volume.Survey, error)
+
 	// CountRemaining returns the number of series that remain after each removal.
 	CountRemaining func([]volume.Removal) ([]int64, error)
 }
@@ -53,6 +56,11 @@ func (r Result) ResolvesConflicts() bool {
 // Propose returns the rules for a fleet that leave the results of the queries unchanged.
 func Propose(f Fleet, set *queries.Set) (Result, error) {
 	l, err := newLayout(f)
+	if err != nil {
+		return Result{}, err
+	}
+
+	set, err = prepareReaders(f, set)
 	if err != nil {
 		return Result{}, err
 	}

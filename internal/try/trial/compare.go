@@ -17,7 +17,11 @@ package trial
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
+
+	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
@@ -54,6 +58,8 @@ type comparison struct {
 	probe    func(context.Context, compare.Options) error
 	compare  func(context.Context, compare.Options) compare.Section
 	options  compare.Options
+
+	listJobs func() map[string]bool // of the sources that have run
 }
 
 // Run runs the trial and the comparison. It returns the errors of the configuration as Pipeline.Load does.
@@ -81,30 +87,64 @@ func Run(ctx context.Context, cfg Config) (report compare.Report, err error) {
 	}
 	out.startRecording(choices)
 
-	for left := cfg.Duration; left > 0; left -= progressInterval {
-		cfg.Queries.Progress(fmt.Sprintf("trial: %s left; recorded %d samples and %d lines", left, out.samples.Load(), out.lines.Load()))
-		if !backoff.Sleep(ctx, min(left, progressInterval)) {
-			return report, ctx.Err()
-		}
+	if !t.awaitEnd(ctx, cfg) {
+		return report, ctx.Err()
 	}
 
 	report.End = time.Now()
-	report.LeftOut = append(t.listOmissions(), t.listIdleSources()...)
+	targets, leftOut := t.listTargets(cfg)
+	report.LeftOut = append(t.listOmissions(), slices.Concat(t.listIdleSources(), leftOut)...)
 	report.Faults = t.listFaults()
-	targets := t.listTargets()
-	t.stop()
+	omitted := t.findOmittedSources()
 
+	// The trial continues, because a stage may still hold lines of the period.
+	out.end.Store(report.End.UnixMilli())
 	cfg.Queries.Progress(fmt.Sprintf("waiting %s for the present collector to deliver its data", cfg.Wait))
 	if !backoff.Sleep(ctx, time.Until(report.End.Add(cfg.Wait))) {
 		return report, ctx.Err()
 	}
+	t.stop()
 
 	for _, c := range comparisons {
 		c.options.Start, c.options.End = report.Start, report.End
 		c.options.Targets = targets
-		report.Sections = append(report.Sections, c.compare(ctx, c.options))
+
+		section := c.compare(ctx, c.options)
+		if source := omitted[c.data]; source != "" {
+			section.ExcuseAbsentJobs(source, cfg.Selector, c.listJobs())
+		}
+		report.Sections = append(report.Sections, section)
 	}
 	return report, ctx.Err()
+}
+
+// awaitEnd reports the progress of the trial. It returns false if ctx ends first.
+func (t *trial) awaitEnd(ctx context.Context, cfg Config) bool {
+	var warning sync.Once
+	for left := cfg.Duration; left > 0; left -= progressInterval {
+		targets, _ := t.listTargets(cfg)
+		for _, target := range targets {
+			err := series.CheckDuration(target.Labels.Get(model.JobLabel), target.Interval, cfg.Duration)
+			if err != nil && cfg.Metrics.URL != nil {
+				warning.Do(func() { cfg.Queries.Progress("warning: " + err.Error()) })
+			}
+		}
+
+		cfg.Queries.Progress(fmt.Sprintf("trial: %s left; recorded %d samples and %d lines", left, t.output.samples.Load(), t.output.lines.Load()))
+		if !backoff.Sleep(ctx, min(left, progressInterval)) {
+			return false
+		}
+	}
+	return true
+}
+
+// listTargetJobs implements comparison.listJobs for metrics.
+func (c *comparison) listTargetJobs() map[string]bool {
+	jobs := map[string]bool{}
+	for _, t := range c.options.Targets {
+		jobs[t.Labels.Get(model.JobLabel)] = true
+	}
+	return jobs
 }
 
 // newComparisons returns a comparison for each receiver, and the output that leads to their recorders.
@@ -113,14 +153,18 @@ func (cfg Config) newComparisons() (list []*comparison, out *output) {
 	if cfg.Metrics.URL != nil {
 		r := series.NewRecorder(cfg.Selector)
 		out.addSample = r.Add
-		list = append(list, &comparison{data: live.Metrics, name: "metrics", receiver: cfg.Metrics, probe: series.Probe, compare: r.Compare})
+		c := &comparison{data: live.Metrics, name: "metrics", receiver: cfg.Metrics, probe: series.Probe, compare: r.Compare}
+		c.listJobs = c.listTargetJobs
+		list = append(list, c)
 	}
 
 	if cfg.Logs.URL != nil {
 		r := lines.NewRecorder(cfg.Selector)
 		out.addLine = r.Add
 		out.addSource = r.AddSource
-		list = append(list, &comparison{data: live.Logs, name: "logs", receiver: cfg.Logs, probe: lines.Probe, compare: r.Compare})
+		c := &comparison{data: live.Logs, name: "logs", receiver: cfg.Logs, probe: lines.Probe, compare: r.Compare}
+		c.listJobs = r.ListSourceJobs
+		list = append(list, c)
 	}
 	return list, out
 }
@@ -139,6 +183,12 @@ func (c *comparison) connect(ctx context.Context, cfg Config, all []endpoint) (e
 		Progress: cfg.Queries.Progress,
 		External: first.external,
 	}
+	for _, e := range all {
+		if isChosen(e) && e.tenant != "" && !slices.Contains(c.options.Tenants, e.tenant) {
+			c.options.Tenants = append(c.options.Tenants, e.tenant)
+		}
+	}
+
 	if err := c.probeEndpoint(ctx, cfg, first); err != nil {
 		return nil, err
 	}

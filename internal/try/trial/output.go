@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/divvy-collector/divvy/internal/try/compare"
 	"github.com/divvy-collector/divvy/internal/try/queryapi"
@@ -33,8 +34,8 @@ type output struct {
 
 	samples, lines atomic.Int64 // recorded
 	lineDecoder    *receive.Receiver
-	endpoints      sync.Map // by the parameter in their URL
-	isStopping     atomic.Bool
+	endpoints      sync.Map     // by the parameter in their URL
+	end            atomic.Int64 // of the compared period, in Unix ms; later items are not recorded
 
 	once    sync.Once
 	chosen  chan struct{}             // closed when choices is set; requests wait for that
@@ -43,6 +44,7 @@ type output struct {
 
 func newOutput() *output {
 	o := &output{chosen: make(chan struct{}), addSource: func(labels.Labels) {}}
+	o.end.Store(math.MaxInt64)
 	o.lineDecoder = receive.New(receive.Config{Next: o, MaxBytes: maxRequestBytes, IncomingTime: true})
 	return o
 }
@@ -62,10 +64,10 @@ func (o *output) startRecording(choices map[string]endpointFilter) {
 }
 
 // prepareStop lets the writers drain, even if no endpoint has been chosen.
-func (o *output) prepareStop() {
-	o.isStopping.Store(true)
-	o.startRecording(nil)
-}
+func (o *output) prepareStop() { o.startRecording(nil) }
+
+// followsEnd reports whether an item with the given time is from after the compared period.
+func (o *output) followsEnd(ms int64) bool { return ms > o.end.Load() }
 
 func (o *output) isChosen(e endpoint) bool {
 	<-o.chosen
@@ -113,7 +115,9 @@ func (o *output) Append(_ context.Context, list []logs.Entry) error {
 		line.Metadata = e.Meta.Copy()
 		line.Time = e.Time
 		line.Text = string(e.Line)
-		o.addLine(line)
+		if !o.followsEnd(time.Unix(0, e.Time).UnixMilli()) {
+			o.addLine(line)
+		}
 	}
 
 	o.lines.Add(int64(len(list)))
@@ -127,9 +131,7 @@ func (o *output) serveSamples(w http.ResponseWriter, r *http.Request, e endpoint
 	exemplars, err := decodeRequest(r, func(s compare.Sample) {
 		count++
 
-		// The end of the trial does not end the series of the other collector.
-		isFinalMarker := value.IsStaleNaN(s.Value) && o.isStopping.Load()
-		if isChosen && !isFinalMarker {
+		if isChosen && !o.followsEnd(s.Time) {
 			s.Tenant = tenant
 			o.addSample(s)
 			o.samples.Add(1)

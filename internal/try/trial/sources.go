@@ -3,26 +3,82 @@ package trial
 import (
 	"cmp"
 	"fmt"
+	"net"
+	"net/url"
 	"slices"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/try/compare"
+	"github.com/divvy-collector/divvy/internal/try/queryapi"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-func (t *trial) listTargets() (list []compare.Target) {
-	for _, i := range pipeline.ComponentsAs[*instance](t.pipeline) {
+// listTargets returns the targets, and an omission for each one that cannot be compared.
+func (t *trial) listTargets(cfg Config) (list []compare.Target, leftOut []compare.Omission) {
+	for id, i := range pipeline.ComponentsAs[*instance](t.pipeline) {
 		scraper, ok := component.As[component.Scraper](i.Running)
 		if !ok {
 			continue
 		}
 
 		for _, target := range scraper.Targets() {
-			list = append(list, compare.Target{Labels: target.Labels, Interval: target.Interval})
+			u, err := url.Parse(target.URL)
+			if err != nil {
+				continue
+			}
+
+			isEmbedded := cfg.Pipeline.Env.IsMemoryAddr(u.Host)
+			role := findRole(u, cfg.Metrics.URL)
+			if role != "" {
+				leftOut = append(leftOut, compare.Omission{Component: id, Reason: "the target " + u.Host + " is " + role, Data: "its metrics"})
+			}
+			list = append(list, compare.Target{Labels: target.Labels, Interval: target.Interval, IsEmbedded: isEmbedded, IsLeftOut: role != ""})
 		}
 	}
-	return list
+	return list, leftOut
+}
+
+// collectorPort is the default of both Alloy and divvy.
+const collectorPort = "12345"
+
+// findRole returns the part that a target plays in the comparison, or "". receiver may be nil. The present
+// collector will be replaced, and Prometheus sees its own scrape in progress.
+func findRole(target, receiver *url.URL) string {
+	isLocal := func(u *url.URL) bool {
+		ip := net.ParseIP(u.Hostname())
+		return u.Hostname() == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
+	}
+
+	switch {
+	case target.Path != "/metrics":
+	case isLocal(target) && target.Port() == collectorPort:
+		return "the present collector"
+	case receiver == nil:
+	case queryapi.IsSameHost(target, receiver), isLocal(target) && isLocal(receiver) && target.Port() == receiver.Port():
+		return "the receiver"
+	}
+	return ""
+}
+
+// findOmittedSources returns for each signal a component that is left out, and may produce its data.
+func (t *trial) findOmittedSources() map[string]string {
+	sources := map[string]string{}
+	for id := range pipeline.ComponentsAs[*standIn](t.pipeline) {
+		switch k := t.pipeline.FindKind(id); {
+		case k.Role == accounting.RoleWriter, k.Role == accounting.RoleAuxiliary, k.Data == live.Profiles:
+		case k.Role == accounting.RoleExporter:
+			sources[live.Metrics] = id
+		case k.Data == live.Metrics, k.Data == live.Logs:
+			sources[k.Data] = id
+		default:
+			sources[live.Metrics] = cmp.Or(sources[live.Metrics], id)
+			sources[live.Logs] = cmp.Or(sources[live.Logs], id)
+		}
+	}
+	return sources
 }
 
 // listIdleSources returns the components that lack some or all of their input. That is normal on some hosts,
@@ -65,6 +121,11 @@ func (i *instance) describeMissingInput() string {
 func describeMissingSeries(targets []status.Target) string {
 	if len(targets) == 0 {
 		return "it has found no target"
+	}
+
+	down := slices.DeleteFunc(slices.Clone(targets), func(t status.Target) bool { return t.Health != status.Down })
+	if len(down) > 0 {
+		return fmt.Sprintf("%d of its targets are down in the trial, such as %s: %s", len(down), down[0].Labels, down[0].Err)
 	}
 
 	dropped := slices.DeleteFunc(targets, func(t status.Target) bool { return t.Samples == 0 || t.Kept > 0 })

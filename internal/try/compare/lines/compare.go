@@ -44,6 +44,7 @@ func (r *Recorder) Compare(ctx context.Context, o compare.Options) compare.Secti
 	if len(o.Selector) == 0 && len(c.scopes) > 0 {
 		c.scopes = append(c.scopes, planSilentScopes(r.listSources(o.External), c.scopes, c.period)...)
 	}
+	c.scopes = addSilentTenants(c.scopes, o.Tenants)
 
 	if err := c.run(ctx, o); err != nil {
 		c.section.Error = err.Error()
@@ -182,6 +183,7 @@ func (c *comparison) addNotes() {
 
 	for _, name := range slices.Sorted(maps.Keys(c.sample.jobs)) {
 		if n := c.sample.jobs[name].halvings; n > 0 {
+			c.section.IsSampled = true
 			c.addNote("The numbers of job %q are those of a sample: 1 in %d texts, the same on both sides.", name, 1<<n)
 		}
 	}

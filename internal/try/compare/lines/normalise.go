@@ -159,7 +159,10 @@ func normaliseForLoki(entries []*entry) (kept []*entry) {
 
 func normaliseMetadata(metadata labels.Labels) labels.Labels {
 	fields := map[string]string{}
-	metadata.Range(func(l labels.Label) { fields[invalidInName.ReplaceAllString(l.Name, "_")] = l.Value })
+	metadata.Range(func(l labels.Label) {
+		name := strings.TrimSuffix(l.Name, "_extracted") // Loki adds it if the stream has a label of that name
+		fields[invalidInName.ReplaceAllString(name, "_")] = l.Value
+	})
 	delete(fields, "detected_level")
 	return labels.FromMap(fields)
 }

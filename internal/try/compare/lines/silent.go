@@ -61,6 +61,32 @@ func planSilentScopes(sources []labels.Labels, scopes []*scope, period span) []*
 	return planned[:min(len(planned), maxJobs)]
 }
 
+// addSilentTenants repeats the scopes of the first tenant for each one to which the trial has sent nothing.
+func addSilentTenants(scopes []*scope, tenants []string) []*scope {
+	planned := scopes
+	for _, tenant := range tenants {
+		if slices.Contains(listTenants(planned), tenant) {
+			continue
+		}
+
+		for _, s := range planned {
+			if s.tenant == planned[0].tenant {
+				scopes = append(scopes, &scope{tenant: tenant, streams: s.streams, spans: s.spans, isSilent: s.isSilent})
+			}
+		}
+	}
+	return scopes
+}
+
+// ListSourceJobs returns the jobs of the sources that have read lines.
+func (r *Recorder) ListSourceJobs() map[string]bool {
+	jobs := map[string]bool{}
+	for _, source := range r.listSources(labels.EmptyLabels()) {
+		jobs[source.Get("job")] = true
+	}
+	return jobs
+}
+
 // mayInclude reports whether stages that add labels can make a source part of s.
 func (s *scope) mayInclude(source labels.Labels) bool {
 	return !slices.ContainsFunc(s.streams, func(m *labels.Matcher) bool {

@@ -41,7 +41,7 @@ func Probe(ctx context.Context, o compare.Options) error {
 			return nil
 		}
 		if rejection.status == http.StatusUnauthorized || rejection.status == http.StatusForbidden {
-			remedy = "use credentials that may read metrics"
+			remedy = "use credentials that may read metrics; a token for basic authentication also needs the option username"
 		}
 	}
 	return fmt.Errorf("cannot query metrics at %s%s: %w; %s", o.URL.Host, o.URL.Path, err, remedy)

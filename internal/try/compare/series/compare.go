@@ -33,6 +33,9 @@ func (r *Recorder) Compare(ctx context.Context, o compare.Options) compare.Secti
 	r.mu.Unlock()
 
 	tenants := map[string]map[string]*recordedJob{}
+	for _, tenant := range o.Tenants {
+		tenants[tenant] = map[string]*recordedJob{}
+	}
 	for key, job := range r.jobs {
 		if tenants[key.tenant] == nil {
 			tenants[key.tenant] = map[string]*recordedJob{}
@@ -45,7 +48,9 @@ func (r *Recorder) Compare(ctx context.Context, o compare.Options) compare.Secti
 	case r.hasMoreJobs:
 		section.Error = fmt.Sprintf("the trial has more than %d jobs; choose some with a selector", maxJobs)
 		return section
-	case len(tenants) == 0:
+	case len(r.jobs) == 0 && len(o.Targets) == 0:
+		section.Error = "the trial has no targets; see the components that are left out"
+	case len(r.jobs) == 0:
 		section.Error = "the trial has produced no samples; check the targets, or run it for longer"
 	}
 
@@ -135,7 +140,12 @@ func (c *tenantComparison) compareJob(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
+	fetched := len(theirs)
 	theirs = removeRuleOutputs(ours, theirs, c.rules)
+	if n := fetched - len(theirs); n > 0 {
+		c.note("Job %q: %d series are outputs of rules, and are not compared. They end if the present collector evaluates the rules.", name, n)
+	}
 	if len(ours)+len(theirs) == 0 {
 		return nil
 	}
@@ -148,7 +158,7 @@ func (c *tenantComparison) compareJob(ctx context.Context, name string) error {
 	theirs = normalize(theirs, ignored)
 
 	withoutTwins := removeTwins(ours, theirs)
-	j := judge(ours, withoutTwins, removeLabels(job.common, ignored...), c.trial)
+	j := judge(ours, withoutTwins, removeLabels(job.common, ignored...), c.trial, c.Targets)
 	result := j.finish(normalize(c.fetchRenamed(ctx, name, j), ignored))
 	result.Name, result.Tenant = name, c.tenant
 	c.section.Jobs = append(c.section.Jobs, result)
@@ -157,8 +167,16 @@ func (c *tenantComparison) compareJob(ctx context.Context, name string) error {
 		c.note("Job %q: %d series of the same instances are not compared, because they have the labels of "+
 			"other clusters or targets.", name, n)
 	}
-	if needed := minScrapes * c.intervals[name]; c.End.Sub(c.Start) < needed {
-		c.fail(fmt.Errorf("the trial is too short for job %q; use --duration=%s, or a selector without that job", name, needed))
+	if err := CheckDuration(name, c.intervals[name], c.End.Sub(c.Start)); err != nil {
+		c.fail(err)
+	}
+	return nil
+}
+
+// CheckDuration returns an error if a trial has too few scrapes of a job.
+func CheckDuration(job string, interval, duration time.Duration) error {
+	if needed := minScrapes * interval; duration < needed {
+		return fmt.Errorf("the trial is too short for job %q; use --duration=%s, or a selector without that job", job, needed)
 	}
 	return nil
 }
@@ -166,16 +184,16 @@ func (c *tenantComparison) compareJob(ctx context.Context, name string) error {
 // fetchJob returns the series of both sides for the same part of a job.
 func (c *tenantComparison) fetchJob(ctx context.Context, name string, job *recordedJob) (ours, theirs []*summary, err error) {
 	ours = slices.Collect(maps.Values(job.series))
-	scope := narrow(c.buildScope(job), matchJob(name))
+	whole := narrow(c.Selector, matchJob(name))
 	if len(c.Selector) == 0 {
 		instances := collectValues(ours, instanceLabel)
 		for instance := range c.silent[name] {
 			instances[instance] = true
 		}
-		c.noteOtherInstances(ctx, name, requireName(scope), instances)
-		scope = narrow(scope, matchInstances(instances)...)
+		c.noteOtherInstances(ctx, name, requireName(whole), instances)
+		whole = narrow(whole, matchInstances(instances)...)
 	}
-	scope = requireName(scope)
+	scope := requireName(job.narrowToSample(whole))
 
 	f := newFetcher(c.api, c.trial, ours)
 	if len(ours) == 0 {
@@ -187,11 +205,25 @@ func (c *tenantComparison) fetchJob(ctx context.Context, name string, job *recor
 		f = &fetcher{api: c.api, window: f.window, history: maxHistory}
 		err = f.fetch(ctx, scope, ours, 0)
 	}
+
+	isSampled := f.isSampled || len(job.cuts) > 0
+	if err == nil && isSampled {
+		err = f.fetchHealth(ctx, whole, ours)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if f.isSampled || len(job.cuts) > 0 {
+	for _, t := range c.Targets {
+		isOfTarget := func(s *summary) bool { return s.instance() == t.Labels.Get(instanceLabel) }
+		if t.IsLeftOut && t.Labels.Get(jobLabel) == name {
+			f.ours = slices.DeleteFunc(f.ours, isOfTarget)
+			f.theirs = slices.DeleteFunc(f.theirs, isOfTarget)
+		}
+	}
+
+	countTargets(c.section, f.ours, isSampled)
+	if isSampled {
 		c.note("Job %q is sampled to limit memory and queries: %d series of divvy are compared. "+
 			"A selector can choose others.", name, len(f.ours))
 	}
@@ -221,7 +253,7 @@ func (c *tenantComparison) fetchRenamed(ctx context.Context, name string, j *jud
 		f := &fetcher{api: c.api, window: c.trial}
 		f.queries = maxQueriesPerJob - maxRenameQueries
 		f.bytes = maxFetchedBytes * 3 / 4 // the job's own series are still in memory
-		if err := f.fetch(ctx, requireName(narrow(c.buildScope(job), matchers...)), nil, 0); err != nil {
+		if err := f.fetch(ctx, requireName(narrow(job.narrowToSample(c.Selector), matchers...)), nil, 0); err != nil {
 			c.note("Job %q: the search for its series under another job or instance has failed: %v.", name, err)
 		}
 		found = append(found, slices.DeleteFunc(f.theirs, isCompared)...)
@@ -229,9 +261,8 @@ func (c *tenantComparison) fetchRenamed(ctx context.Context, name string, j *jud
 	return found
 }
 
-// buildScope returns the matchers of the user's selector and of the sample.
-func (c *tenantComparison) buildScope(job *recordedJob) selector.Selector {
-	scope := c.Selector
+// narrowToSample adds the matchers of the job's sample to a scope.
+func (job *recordedJob) narrowToSample(scope selector.Selector) selector.Selector {
 	for _, cut := range job.cuts {
 		below, _ := cut.buildMatchers()
 		scope = narrow(scope, below)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -21,6 +22,7 @@ const (
 type judgement struct {
 	job        compare.Job
 	collectors map[string]bool // the instances that are divvy itself
+	embedded   map[string]bool // those that are its exporters
 
 	additional, missing []*summary // unless they have a near match
 	undecided           []*summary // of theirs
@@ -31,10 +33,11 @@ type judgement struct {
 }
 
 // judge compares the series with equal labels, and classifies the rest. common are the labels of all of ours.
-func judge(ours, theirs []*summary, common labels.Labels, trial period) *judgement {
+func judge(ours, theirs []*summary, common labels.Labels, trial period, targets []compare.Target) *judgement {
 	own, _ := partition(ours, func(s *summary) bool { return strings.HasPrefix(s.name(), "divvy_") })
 	j := &judgement{
 		collectors:      collectValues(own, instanceLabel),
+		embedded:        listEmbedded(ours, targets),
 		absentInstances: map[string]bool{},
 		oneSidedTargets: map[string]bool{},
 	}
@@ -59,6 +62,8 @@ func judge(ours, theirs []*summary, common labels.Labels, trial period) *judgeme
 		switch {
 		case match != nil:
 			j.compareValues(s, match)
+		case s.changes == 0 && math.IsNaN(s.value): // VictoriaMetrics stores no NaN
+			j.ourUndecided = append(j.ourUndecided, s)
 		case isAbsenceCertain(s, ourCoverage, theirCoverage, trial):
 			j.additional = append(j.additional, s)
 			if !theirInstances[s.instance()] {
@@ -78,7 +83,7 @@ func judge(ours, theirs []*summary, common labels.Labels, trial period) *judgeme
 
 func (j *judgement) compareValues(ours, theirs *summary) {
 	hasOtherType := ours.isHistogram != theirs.isHistogram && ours.hasSampleDuring(theirs)
-	isComparable := !j.collectors[ours.instance()] && !dependsOnProcess(ours)
+	isComparable := !j.collectors[ours.instance()] && !dependsOnProcess(ours, j.embedded[ours.instance()])
 	isStuckOnOneSide := isStuck(ours, theirs) || isStuck(theirs, ours)
 	hasOtherValue := isComparable && (isStuckOnOneSide || haveDifferentConstants(ours, theirs))
 	if !hasOtherType && !hasOtherValue {
@@ -164,7 +169,7 @@ func (j *judgement) recordNearMatch(ours, theirs *summary) {
 
 // record counts s for a difference.
 func (j *judgement) record(d compare.Difference, s *summary, example string) {
-	d.Link = cmp.Or(d.Link, findExporterLink(d.Kind, d.Name, s))
+	d.Link = cmp.Or(d.Link, findExporterLink(d.Kind, d.Name, s, j.embedded[s.instance()]))
 	isOfTarget := d.Kind == compare.Label && !strings.HasSuffix(s.name(), "_info")
 	switch {
 	case d.Instance != "":
@@ -172,6 +177,7 @@ func (j *judgement) record(d compare.Difference, s *summary, example string) {
 	case j.collectors[s.instance()] && !isOfTarget:
 		d.Link = ownMetricsLink
 	}
+	d.IsExpected = d.Link == exportersLink
 
 	isSame := func(o compare.Difference) bool {
 		hasSameSubject := o.Name == d.Name && o.Instance == d.Instance

@@ -14,13 +14,13 @@ const (
 )
 
 // findExporterLink returns the documentation of a known difference of an embedded exporter, or "".
-func findExporterLink(kind compare.Kind, name string, s *summary) string {
-	if !isEmbedded(s) {
+func findExporterLink(kind compare.Kind, name string, s *summary, isEmbedded bool) string {
+	if !isEmbedded {
 		return ""
 	}
 
 	hasNewLabel := kind == compare.Label && (name == "rotational" || name == "serialnumber")
-	isNew := kind == compare.Additional && hasAnyPrefix(s.name(), "node_memory_", "redis_db_keys")
+	isNew := kind == compare.Additional || (kind == compare.Value && name == "scrape_samples_scraped")
 	if hasNewLabel || isNew || strings.HasSuffix(s.name(), "_exporter_build_info") {
 		return exportersLink
 	}
@@ -38,14 +38,33 @@ func isSameBound(label string, a, b *summary) bool {
 var collectorReports = []string{"scrape_duration_seconds", "scrape_series_added", "scrape_samples_post_metric_relabeling"}
 
 // dependsOnProcess reports whether two correct collectors have different values for s.
-func dependsOnProcess(s *summary) bool {
+func dependsOnProcess(s *summary, isEmbedded bool) bool {
 	isOfScrape := slices.Contains(collectorReports, s.name())
-	isOfRuntime := isEmbedded(s) && hasAnyPrefix(s.name(), "go_", "process_", "promhttp_")
+	isOfRuntime := isEmbedded && hasAnyPrefix(s.name(), "go_", "process_", "promhttp_")
 	isOfStages := strings.HasPrefix(s.name(), "loki_process_custom_")
 	return isOfScrape || isOfRuntime || isOfStages || isAggregate(s.labels)
 }
 
-func isEmbedded(s *summary) bool { return strings.HasPrefix(s.labels.Get(jobLabel), "integrations/") }
+// listEmbedded returns the instances of a job that are exporters in the collector. Rules may have changed the
+// job or the instance of a target. A name such as integrations/kubernetes/kubelet says nothing.
+func listEmbedded(ours []*summary, targets []compare.Target) map[string]bool {
+	exact := map[[2]string]bool{}
+	values := map[string]bool{}
+	for _, t := range targets {
+		job, instance := t.Labels.Get(jobLabel), t.Labels.Get(instanceLabel)
+		exact[[2]string{job, instance}] = t.IsEmbedded
+		values[job] = values[job] || t.IsEmbedded
+		values[instance] = values[instance] || t.IsEmbedded
+	}
+
+	embedded := map[string]bool{}
+	for _, s := range ours {
+		job := s.labels.Get(jobLabel)
+		isEmbedded, isKnown := exact[[2]string{job, s.instance()}]
+		embedded[s.instance()] = isEmbedded || (!isKnown && (values[job] || values[s.instance()]))
+	}
+	return embedded
+}
 
 func hasAnyPrefix(text string, prefixes ...string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })

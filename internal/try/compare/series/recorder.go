@@ -36,7 +36,7 @@ type jobKey struct{ tenant, name string }
 type recordedJob struct {
 	series map[uint64]*summary
 	bytes  int
-	cuts   []cut         // only the series below all cuts are recorded
+	cuts   []cut         // only the series below all cuts are recorded, and healthNames
 	common labels.Labels // of all series, selected or not; they include the external labels
 }
 
@@ -67,13 +67,18 @@ func (r *Recorder) Add(sample compare.Sample) {
 
 	job.common = intersect(job.common, set)
 	isCut := slices.ContainsFunc(job.cuts, func(c cut) bool { return !c.isBelow(set) })
-	if isCut || !r.selector.Matches(set) {
+	isKept := !isCut || slices.Contains(healthNames, set.Get(nameLabel))
+	if !isKept || !r.selector.Matches(set) {
 		return
 	}
 
 	s := &summary{labels: set.Copy()}
 	s.add(sample.Time, sample.Value, sample.IsHistogram)
 	job.series[hash] = s
+	if isHealth(s) {
+		return
+	}
+
 	job.bytes += s.size()
 	r.freeBytes -= s.size()
 	if r.freeBytes < 0 {
@@ -113,7 +118,7 @@ func (r *Recorder) shrinkLargestJob() {
 		}
 	}
 
-	c, ok := findCut(slices.Collect(maps.Values(job.series)))
+	c, ok := findCut(slices.DeleteFunc(slices.Collect(maps.Values(job.series)), isHealth))
 	if !ok {
 		return
 	}
@@ -122,7 +127,7 @@ func (r *Recorder) shrinkLargestJob() {
 
 	kept := map[uint64]*summary{} // deleting would not shrink the old map
 	for hash, s := range job.series {
-		if c.isBelow(s.labels) {
+		if c.isBelow(s.labels) || isHealth(s) {
 			kept[hash] = s
 			continue
 		}

@@ -2,6 +2,7 @@ package series
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -37,7 +38,7 @@ func TestDifferencesAreNamed(t *testing.T) {
 	f("", "up a", "up a{replica=1}", "1 label replica")
 	f("", "up a{le=1.0}", "up a{le=1}", "1 label le "+boundsLink)
 	f("", "up divvy_a", "up", "1 additional divvy_a "+ownMetricsLink)
-	f("", "redis_db_keys{job=integrations/redis}", "", "1 additional redis_db_keys "+exportersLink)
+	f("", "a{job=integrations/kubelet}", "", "1 additional a")
 	f("job=j", "up a{job=k}", "up up{instance=k}", "1 missing k")
 	f("x!=1", "up", "up a{job=k} b{x=1}", "1 missing a")
 }
@@ -246,6 +247,63 @@ func TestSamplingIsConsistentAndCoversAllJobs(t *testing.T) {
 		if job.Equal < 50 || job.Equal > 120 || job.Undecided > 0 || !strings.Contains(fmt.Sprint(s.Notes), "sampled") {
 			t.Errorf("%s: %+v", format, s)
 		}
+	}
+}
+
+func TestHealthOfEveryTargetIsCompared(t *testing.T) {
+	for _, scope := range []string{"", "job=j"} {
+		w := newWorld(t, scope)
+		w.freeBytes = 2000
+		for i := range 99 {
+			series := fmt.Sprintf("up{instance=%d} a{instance=%[1]d}", i)
+			w.scrape(series, series)
+		}
+		w.scrape("", "up{instance=last} a{instance=last}")
+		for at := 0; at < trialSeconds; at += 60 {
+			w.record(parseLabels("up{instance=last}"), at, 0)
+		}
+
+		if s := w.check("1 value up"); s.Targets != 100 || s.HealthOnly < 80 || !s.IsSampled {
+			t.Errorf("the extent is wrong: %+v", s)
+		}
+	}
+}
+
+func TestOnlyLossesOfEmbeddedExportersFail(t *testing.T) {
+	f := func(target compare.Target, ours, theirs, want string, verdict compare.Verdict) {
+		t.Helper()
+		w := newWorld(t, "")
+		w.targets = []compare.Target{target}
+		w.scrape(ours, theirs)
+		if got := (compare.Report{Sections: []compare.Section{w.check(want)}}).Judge(); got != verdict {
+			t.Errorf("%s: the verdict is %s", want, got)
+		}
+	}
+
+	embedded := compare.Target{Labels: parseLabels("job=j"), IsEmbedded: true}
+	f(embedded, "up a", "up", "1 additional a "+exportersLink, compare.Equal)
+	f(embedded, "up", "up a", "1 missing a", compare.Different)
+	f(compare.Target{Labels: parseLabels("job=j"), IsLeftOut: true}, "up", "up a", "", compare.Inconclusive)
+}
+
+func TestAnAbsentNaNIsUndecided(t *testing.T) {
+	w := newWorld(t, "")
+	w.scrape("up", "up")
+	for at := 0; at < trialSeconds; at += 60 {
+		w.record(parseLabels("idle"), at, math.NaN())
+	}
+	w.check("")
+}
+
+func TestATenantWithoutOutputIsCompared(t *testing.T) {
+	w := newWorld(t, "job=j")
+	w.tenant = "team"
+	w.scrape("", "a")
+
+	options := newOptions(w.serve)
+	options.Tenants = []string{"team"}
+	if s := w.Compare(t.Context(), options); len(s.Jobs) != 1 || s.Jobs[0].Missing != 1 {
+		t.Errorf("got %+v", s)
 	}
 }
 

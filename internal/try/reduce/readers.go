@@ -1,0 +1,58 @@
+package reduce
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/divvy-collector/divvy/deploy/mixin"
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/internal/try/queries"
+)
+
+// prepareReaders returns the queries that the rules must not change.
+func prepareReaders(f Fleet, set *queries.Set) (*queries.Set, error) {
+	// Without their inputs, divvy's own alerts would never fire again.
+	for _, name := range []string{"alerts.yaml", "rules.yaml"} {
+		content, _ := mixin.Files.ReadFile(name) // it is embedded
+		set = set.WithFile("divvy's own "+name, content)
+	}
+
+	found := map[string][]string{}
+	err := set.RestrictNameless(func(s selector.Selector) (names []string, err error) {
+		if _, isKnown := found[s.String()]; !isKnown {
+			found[s.String()], err = f.listMatchable(s)
+		}
+		return found[s.String()], err
+	})
+	return set, err
+}
+
+// listMatchable returns the metrics whose series can match a selector. It compares the values only of the
+// labels of targets, because another label, such as a status code, may get any value later.
+func (f Fleet) listMatchable(s selector.Selector) ([]string, error) {
+	up := cmp.Or(f.Survey.Metrics["up"], &volume.Metric{})
+	metrics := maps.Clone(f.Survey.Metrics)
+
+	var ofTargets selector.Selector
+	for _, m := range s {
+		if _, isOfTarget := up.Labels[m.Name]; isOfTarget {
+			ofTargets = append(ofTargets, m)
+		}
+
+		maps.DeleteFunc(metrics, func(_ string, metric *volume.Metric) bool {
+			mayBeAdded := slices.Contains(receiverLabels, m.Name)
+			return !mayBeAdded && !metric.MayMatch(m)
+		})
+	}
+
+	if len(ofTargets) > 0 && len(metrics) > 0 {
+		matching, err := f.SurveySelected(ofTargets)
+		if err != nil {
+			return nil, err
+		}
+		maps.DeleteFunc(metrics, func(name string, _ *volume.Metric) bool { return matching.Metrics[name] == nil })
+	}
+	return slices.Sorted(maps.Keys(metrics)), nil
+}
