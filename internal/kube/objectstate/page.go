@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/s2"
+	"k8s.io/kube-state-metrics/v2/pkg/metric"
 	generator "k8s.io/kube-state-metrics/v2/pkg/metric_generator"
 
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -52,9 +53,18 @@ func (r *resource) encodeSeries(object any, supervisor *supervise.Supervisor) []
 	return bytes.Clone(s2.Encode(text.AvailableBuffer(), text.Bytes()))
 }
 
-// writeFamily writes the lines of one family for an object.
+// writeFamily writes the lines of one family for an object. A valid object can repeat labels, as an Ingress
+// does with one host in two rules. The first series counts, as in Prometheus.
 func writeFamily(to *bytes.Buffer, family *generator.FamilyGenerator, object any) {
-	for _, generated := range family.Generate(object).Metrics {
+	all := family.Generate(object).Metrics
+	for i, generated := range all {
+		isSame := func(m *metric.Metric) bool {
+			return slices.Equal(m.LabelValues, generated.LabelValues) && slices.Equal(m.LabelKeys, generated.LabelKeys)
+		}
+		if slices.ContainsFunc(all[:i], isSame) {
+			continue
+		}
+
 		m := *generated
 		m.LabelKeys = append(slices.Clip(m.LabelKeys), ShardLabel)
 		m.LabelValues = append(slices.Clip(m.LabelValues), "")

@@ -33,6 +33,9 @@ func indent(text, prefix string) string {
 // fileCases have the content of a file, and the verdict on aggregating a_total.
 var fileCases = [][2]string{
 	{ruleFile, ruleVerdict},
+	{`{"panels": [{"targets": [{"expr": "up", "query": "SELECT x FROM $m WHERE $timeFilter"}]}]}`, "not used"},
+	{`{"panels": [{"datasource": {"type": "redis-datasource"}, "targets": [{"query": "get $key"}]}]}`, "not used"},
+	{`{"query": "up", "externalRules": [{"seriesQuery": "a_total"}]}`, "unknown"},
 	{"kind: Service\n---\nkind: List\nitems:\n- kind: PrometheusRule\n  spec:\n" + indent(ruleFile, "    "), ruleVerdict},
 	{`{"dashboard": {"rows": [{"panels": [{"title": "Row", "panels": [{"title": "P", "targets": [{"expr": "a_total"}]}]}]}]}}`,
 		`breaks: f, panel "P"`},

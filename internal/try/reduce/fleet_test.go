@@ -156,6 +156,12 @@ func (f *testFleet) propose(texts ...string) Result {
 	f.check(err)
 
 	fleet := Fleet{Running: f.describeRunning(), Selector: match, Survey: f.survey(nil), CountRemaining: f.countRemaining}
+	fleet.SurveySelected = func(s selector.Selector) (volume.Survey, error) {
+		narrowed := *f
+		narrowed.selector = s.String()
+		return narrowed.survey(nil), nil
+	}
+
 	result, err := Propose(fleet, f.readQueries(texts))
 	f.check(err)
 	return result

@@ -14,6 +14,9 @@ func TestRulesRemoveWhatNoQueryNeeds(t *testing.T) {
 	}
 	f("unused", "up", "unused 10 to 0: drop")
 	f("up,scrape_duration_seconds,divvy_balance_needed_nodes,a|b", "other")
+	f("up,unused", `absent({job="backup"})`, "unused 10 to 0: drop")
+	f("up,used", `{job="shop"}`)
+	f("prometheus_remote_storage_samples_failed_total", "other") // an alert of the mixin reads it
 	f("h_bucket,h_sum", "h_sum", "h_bucket 10 to 0: drop")
 	f("h_bucket le=0.1,1,5,+Inf", `h_bucket{le="1"}`, "h_bucket 40 to 20: drop le 0.1, 5")
 	f("h_bucket le=0.1,1,5,+Inf", `histogram_quantile(0.9, rate(h_bucket[5m]))`)
@@ -37,6 +40,13 @@ func TestRulesRemoveWhatNoQueryNeeds(t *testing.T) {
 	f("g team=a,b __tenant_id__=a,b prometheus_replica=a,b", "sum(g)", "g 80 to 8: without instance; 15s sum")
 	f("old", "new")
 	f("g path=a,b host=POD", "sum(g)")
+}
+
+func TestTheLargestBlockerIsAlwaysNamed(t *testing.T) {
+	result := newFleet(t, "g").propose("g > 1", "g > 2", "g > 3", "g > 4", "g > 5", "g > 6")
+	if len(result.Blockers) != 1 || len(result.Blockers[0].Findings) != 6 {
+		t.Errorf("the blockers are %+v", result.Blockers)
+	}
 }
 
 func TestSeriesOfMovedTargetsAreNoSaving(t *testing.T) {
