@@ -98,6 +98,7 @@ func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "<html>\r\n<head><title>Maintenance</title></head>", http.StatusServiceUnavailable)
 	case bytes.Contains(body, []byte("settled")):
 		http.Error(w, "label value too long", http.StatusBadRequest)
+	case r.URL.Path == "/empty":
 	case r.URL.Path == "/wide":
 		for id := range 30 {
 			fmt.Fprintf(w, "paths{id=\"%d\"} 1\n", id)
@@ -119,7 +120,7 @@ func startWhyFleet(t *testing.T) (c *cluster, config, logs string) {
 	api.Set("servicemonitors", &monitor)
 
 	var targets string
-	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden"} {
+	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty"} {
 		targets += fmt.Sprintf(`{__address__ = "%s:24418", __metrics_path__ = "/%s", job = %[2]q, __param_n = "%d", instance = "%[3]d"}, `, c.host, job, i)
 	}
 	config = strings.NewReplacer("; ", "\n", "HOST", c.host, "API", api.Config().Host, "TARGETS", targets).Replace(whyConfig)
@@ -165,6 +166,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("down", "503", `orders{job="down"}`)
 	f("not exposed", "similar: orders", `order{job="shop"}`)
 	f("not exposed", "not with these labels", `paths{job="wide",id="77"}`)
+	f("not exposed", "not on its page", `orders{job="empty"}`)
 	f("lost", "series_limit", `paths{job="wide",id="29"}`)
 	f("dropped", at("drop rule")+"rule 2", `debug_calls{job="shop"}`)
 	f("dropped", "forwards to no component", `orders{job="unwired"}`)

@@ -51,6 +51,16 @@ type surveyor interface {
 	SurveySeries(context.Context, volume.SurveyQuery) (volume.Survey, []report.Silent, error)
 }
 
+// addScope sends Config.ScopeNote in the header Divvy-Scope.
+func (s *Server) addScope(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.cfg.ScopeNote != "" {
+			w.Header().Set("Divvy-Scope", s.cfg.ScopeNote)
+		}
+		next.ServeHTTP(w, r)
+	}
+}
+
 // registerFleetAPI adds the fleet API to mux: at the root for commands and scripts, and below
 // prefix for the UI.
 func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
@@ -65,7 +75,7 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 
 	for _, root := range roots {
 		get := func(name string, query func(r *http.Request) (any, error)) {
-			mux.Handle("GET "+root+fleetAPI+name, gzhttp.GzipHandler(s.maskSecrets(jsonHandler(query))))
+			mux.Handle("GET "+root+fleetAPI+name, s.addScope(gzhttp.GzipHandler(s.maskSecrets(jsonHandler(query)))))
 		}
 
 		get("status", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()), nil })

@@ -37,6 +37,7 @@ type Config struct {
 	// Reload reads the configuration again. Its error is shown to the client.
 	Reload func() error
 
+	ScopeNote  string // says what this fleet does not see of a larger installation
 	PathPrefix string // for the UI and /api/v0/web; starts with /
 	Pprof      bool   // serve /debug/pprof
 

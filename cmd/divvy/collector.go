@@ -201,6 +201,7 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 		Log:        c.log,
 		Reload:     c.reload,
 		PathPrefix: c.cfg.HTTP.PathPrefix,
+		ScopeNote:  os.Getenv("DIVVY_SCOPE_NOTE"),
 		Pprof:      c.cfg.HTTP.Pprof,
 		Self:       c.cfg.Cluster.Node.Name,
 		View:       view,

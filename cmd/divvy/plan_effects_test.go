@@ -257,7 +257,7 @@ func TestPlanCountsLostAndGainedItems(t *testing.T) {
 
 	f("lines", "before:20,after:30,modified:0,lost:10,gained:20", `"debug"`, `"error"`)
 	f("lines", "lost:20,gained:20,moved:20", "/*STAGE*/", `stage.tenant { value = "x" }`)
-	f("", "streams:{before:1,after:20,lost:1,gained:20}", "/*STAGE*/", extractID+`stage.labels { values = {id = ""} }`)
+	f("always", "streams:{before:1,after:20,lost:1,gained:20}", "/*STAGE*/", extractID+`stage.labels { values = {id = ""} }`)
 	f("", "modified:20,lost:0", "/*STAGE*/", extractID+`stage.output { source = "id" }; stage.timestamp { source = "id"; format = "Unix"; }`)
 	f("lines spans", "lost:1,gained:1.*lost:1,gained:1", "noise", "pay")
 	f("", "modified:1,lost:0.*modified:1,lost:0", "/*OTTL*/",

@@ -106,6 +106,16 @@ groups:
           description: 'It runs alone and scrapes all targets, as other nodes may do too. Its join addresses do not resolve, or no peer responds there.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusterpeersmissing'
 
+      - alert: DivvyAgentDown
+        expr: up{divvy_role="agent"} == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The agent on {{ $labels.instance }} is down.'
+          description: 'The metrics and logs of this host are not collected.'
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyagentdown'
+
       - alert: DivvyClusterNodeFault
         expr: divvy_cluster_node_fault == 1
         for: 10m

@@ -293,6 +293,21 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyClusterTooSmall",alertstate="firing",job="divvy",instance="a",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
+  - name: agents are no cluster, and one of them goes down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="divvy-agent",divvy_role="agent",instance="a"}', values: '1x20 0x10 1x20'}
+      - {series: 'cluster_node_peers{job="divvy-agent",divvy_role="agent",instance="a",state="participant"}', values: '1x50'}
+      - {series: 'cluster_node_info{job="divvy-agent",divvy_role="agent",instance="a"}', values: '1x50'}
+      - {series: 'cluster_node_info{job="divvy-agent",divvy_role="agent",instance="b"}', values: '1x50'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyAgentDown",alertstate="firing",job="divvy-agent",divvy_role="agent",instance="a",severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
+
   - name: a node that finds no peers
     interval: 1m
     input_series:

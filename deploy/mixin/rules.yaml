@@ -14,7 +14,7 @@ groups:
 
       # The cluster size according to each node, itself included.
       - record: divvy:node_peers:sum
-        expr: sum by (cluster, namespace, job, instance, cluster_name) (cluster_node_peers)
+        expr: sum by (cluster, namespace, job, instance, cluster_name) (cluster_node_peers{divvy_role!="agent"})
 
       # Slots per second that the nodes of a cluster have served together.
       - record: divvy:slots_served:rate15m

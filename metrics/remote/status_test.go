@@ -43,7 +43,12 @@ func TestHistoryRecordsDeliveryCounts(t *testing.T) {
 		want := status.Endpoint{
 			Name: "test", URL: "http://receiver/push", Sent: 11, SentBytes: s.SentBytes,
 			Dropped: map[string]int64{"http_400": 6}, Retried: s.Retried, Err: s.Err, FailingSince: s.FailingSince, Refused: s.Refused,
-			Failure: condition.Failure{Status: 400, Detail: "out of bounds"},
+			Failure: condition.Failure{Status: 400, Detail: "out of bounds", Example: s.Failure.Example},
+
+			Rejections: s.Rejections, WaitingTenants: map[string]string{},
+		}
+		if len(s.Rejections) != 1 || !strings.HasPrefix(s.Rejections[0].Example, `{__name__="m"`) {
+			t.Errorf("rejections: %+v", s.Rejections)
 		}
 		if diff := cmp.Diff(want, s.Endpoint); diff != "" || s.Retried < 3 {
 			t.Errorf("endpoint: %s", diff)

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/divvy-collector/divvy/internal/fleet/trail"
@@ -20,13 +21,12 @@ type whyPage struct {
 }
 
 func (u *UI) whyModel(r *http.Request) (any, error) {
-	fleet, ok := u.cfg.Fleet.(Follower)
-	if !ok {
-		return nil, pageErrorf(http.StatusNotFound, "This node cannot follow data.")
-	}
-
 	p := whyPage{Query: trail.Query{Text: r.FormValue("q"), Line: r.FormValue("line")}}
-	if p.Text != "" {
+
+	switch fleet, ok := u.cfg.Fleet.(Follower); {
+	case !ok:
+		p.Err = errors.New("this node cannot follow data")
+	case p.Text != "":
 		p.Report, p.Err = fleet.Why(r.Context(), p.Query)
 	}
 	return p, nil

@@ -41,6 +41,8 @@ type apiClient struct {
 	ServerName      string
 	Insecure        bool
 	Timeout         time.Duration
+
+	showScope func(note string) // gets a node's note about the data that its fleet does not see; may be nil
 }
 
 // registerFlags binds the fields to fs. There is no password flag, because all users of a machine
@@ -95,6 +97,10 @@ func (c *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result ap
 	defer cancel()
 
 	err = c.doRequest(ctx, q, func(resp *http.Response) (err error) {
+		if note := resp.Header.Get("Divvy-Scope"); note != "" && c.showScope != nil {
+			c.showScope(note)
+		}
+
 		result, err = readResponse(resp, v)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -29,6 +30,11 @@ type Config struct {
 func New(cfg Config) *cobra.Command {
 	client := &apiClient{Default: cmp.Or(cfg.Getenv("DIVVY_ADDR"), defaultAddr)}
 	s := &session{Config: cfg, client: client}
+
+	var once sync.Once
+	client.showScope = func(note string) {
+		once.Do(func() { fmt.Fprintln(cfg.Err, sanitiseText(note)) })
+	}
 
 	cmd := &cobra.Command{
 		Use:   "fleet",

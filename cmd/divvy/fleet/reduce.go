@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/deploy/mixin"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
@@ -126,7 +127,16 @@ func (s *surveyor) propose(ctx context.Context, set *queries.Set) (result reduce
 	if _, err := s.client.getJSON(ctx, apiRequest{path: "plan-state"}, &f.Running); err != nil {
 		return result, err
 	}
-	return reduce.Propose(f, set)
+	return reduce.Propose(f, addOwnAlerts(set))
+}
+
+// addOwnAlerts adds the rules of the mixin. Without their inputs, its alerts would never fire again.
+func addOwnAlerts(set *queries.Set) *queries.Set {
+	for _, name := range []string{"alerts.yaml", "rules.yaml"} {
+		content, _ := mixin.Files.ReadFile(name) // it is embedded
+		set = set.WithFile("divvy's own "+name, content)
+	}
+	return set
 }
 
 func (s *surveyor) countRemaining(ctx context.Context, removals []volume.Removal) (counts []int64, err error) {

@@ -5,6 +5,18 @@
 # Empty: the parts and labels of version 0.4.0.
 preset: ""
 
+# For more than 50 hosts. The DaemonSet becomes an agent for the metrics and logs of its host, and
+# a Deployment of controller.replicas pods collects the rest. That one can autoscale.
+largeCluster:
+  enabled: false
+  # Of the Deployment. Empty resources: requests of 250m and 1Gi, and a limit of 2Gi.
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+  # Further components for the agents. extraConfig is for the Deployment, and so are the
+  # extraPorts without a hostPort.
+  agentConfig: ""
+
 # Limits annotated pods, monitors, pod logs and events to these namespaces, which must
 # exist. Empty: all.
 namespaces: []
@@ -62,7 +74,13 @@ metrics:
   # and to the series of annotations and monitors. Punctuation becomes _.
   attachPodLabels: []
 
-  # The parts. jobName sets the label job; the comment beside it has the default.
+  # Pods named kube-state-metrics or node-exporter are not scraped while a part replaces them.
+  # These regular expressions for NAMESPACE/SERVICE or NAMESPACE/POD make exceptions.
+  alwaysScrape: []
+
+  # The parts. jobName sets the label job; the comment beside it has the default. Each part, also
+  # of logs and otlp, takes settings: arguments and blocks of its component, such as
+  # {scrape_interval: 1m}. docs/kubernetes.md lists the components.
   kubelet:
     enabled: true
     jobName: "" # kubelet
@@ -207,8 +225,13 @@ extraConfig: ""
 # Further flags of divvy run.
 extraArgs: []
 extraEnv: []
+envFrom: []
 extraVolumes: []
 extraVolumeMounts: []
+# Port 12345, in the pods and Services. Behind a service mesh, use tcp-divvy and tcp.
+port:
+  name: http
+  appProtocol: ""
 # Ports of the pods and of the Service NAME-extra, such as {name: syslog, port: 1514}, and
 # optionally protocol, appProtocol and hostPort.
 extraPorts: []
@@ -243,8 +266,9 @@ controller:
   type: daemonset
   # Not for a DaemonSet, and not with autoscaling.
   replicas: 3
-  # The number or percentage of pods that a rollout stops at a time, such as 10%. Empty: 1, but
-  # a Deployment starts a new pod first. A StatefulSet needs the feature gate MaxUnavailableStatefulSet.
+  # The number or percentage of pods that a rollout stops at a time, such as 10%. Empty: 1, or 10% of
+  # the agents of largeCluster, but a Deployment starts a new pod first.
+  # A StatefulSet needs the feature gate MaxUnavailableStatefulSet.
   maxUnavailable: ""
   # A stopping pod has 20 seconds less than this to deliver its queues or hand them to a peer.
   terminationGracePeriodSeconds: 60
@@ -272,6 +296,7 @@ nodeSelector:
   kubernetes.io/os: linux
 # Empty: a DaemonSet tolerates all taints.
 tolerations: []
+# Without a required nodeAffinity, a DaemonSet avoids the nodes of Fargate and Virtual Kubelet.
 affinity: {}
 priorityClassName: ""
 podLabels: {}

@@ -71,6 +71,11 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 		KnowsDeputies:  l.Window > 0 && t.self != "",
 	}
 
+	// A backlog that moves during an outage gains nothing, and each move risks its order.
+	if m.Reached.IsZero() && !l.lastFailure().IsZero() {
+		m.Quick = time.Time{}
+	}
+
 	// A healthy queue has a young head most of the time. Announcing it would cost messages without an outage.
 	if !l.Head.IsZero() && now.Sub(l.Head) >= l.allowForOverload(behindAfter) {
 		m.setBacklog(l)

@@ -50,7 +50,7 @@ func (t *Tracker) planYield(l Local, now time.Time) (helpers []string) {
 		// A peer may have sent nothing since the trouble began. It then gets a recent backlog as a trial, but
 		// only once, because the receiver may be failing for all.
 		isTrial := !p.Quick.IsZero() && !l.HasGuests && now.Sub(l.Head) < maxHelperLag
-		if isWaiting && isCurrent && !p.Reached.IsZero() && (isTrial || p.Quick.After(l.Head)) {
+		if isWaiting && isCurrent && (isTrial || p.Quick.After(l.Head)) {
 			helpers = append(helpers, name)
 		}
 	}

@@ -17,16 +17,17 @@ func TestAPeerThatHasYieldedIsOfferedABacklogLast(t *testing.T) {
 }
 
 func TestABacklogStaysWhileTheWaitingPeerCannotReachTheReceiver(t *testing.T) {
-	f := func(reached time.Time, want int) {
+	f := func(contact Contact, want int) {
 		t.Helper()
+		waiting := Local{Policy: ForSamples(time.Hour), Head: at(5), Contact: contact}
 		tracker := NewTracker("a", epoch)
-		tracker.Receive("b", Message{Sent: at(8), Head: at(5), WaitsFor: "a", Quick: at(0), Reached: reached}, at(8))
+		tracker.Receive("b", NewTracker("b", epoch).composeMessage(waiting, "a", false, at(8)), at(8))
 
 		if got := tracker.planYield(Local{Head: at(1)}, at(8)); len(got) != want {
 			t.Errorf("the helpers are %v", got)
 		}
 	}
 
-	f(at(7), 1)
-	f(time.Time{}, 0)
+	f(Contact{}, 1)
+	f(Contact{ProbeFailed: at(7), ProbeFailures: 1}, 0)
 }

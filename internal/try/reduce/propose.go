@@ -60,8 +60,7 @@ func Propose(f Fleet, set *queries.Set) (Result, error) {
 		return Result{}, err
 	}
 
-	set, err = prepareReaders(f, set)
-	if err != nil {
+	if err := restrictNameless(f, set); err != nil {
 		return Result{}, err
 	}
 

@@ -5,28 +5,20 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/divvy-collector/divvy/deploy/mixin"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/queries"
 )
 
-// prepareReaders returns the queries that the rules must not change.
-func prepareReaders(f Fleet, set *queries.Set) (*queries.Set, error) {
-	// Without their inputs, divvy's own alerts would never fire again.
-	for _, name := range []string{"alerts.yaml", "rules.yaml"} {
-		content, _ := mixin.Files.ReadFile(name) // it is embedded
-		set = set.WithFile("divvy's own "+name, content)
-	}
-
+// restrictNameless lets each selector without a name stand for the metrics of f that it can match.
+func restrictNameless(f Fleet, set *queries.Set) error {
 	found := map[string][]string{}
-	err := set.RestrictNameless(func(s selector.Selector) (names []string, err error) {
+	return set.RestrictNameless(func(s selector.Selector) (names []string, err error) {
 		if _, isKnown := found[s.String()]; !isKnown {
 			found[s.String()], err = f.listMatchable(s)
 		}
 		return found[s.String()], err
 	})
-	return set, err
 }
 
 // listMatchable returns the metrics whose series can match a selector. It compares the values only of the

@@ -16,7 +16,6 @@ func TestRulesRemoveWhatNoQueryNeeds(t *testing.T) {
 	f("up,scrape_duration_seconds,divvy_balance_needed_nodes,a|b", "other")
 	f("up,unused", `absent({job="backup"})`, "unused 10 to 0: drop")
 	f("up,used", `{job="shop"}`)
-	f("prometheus_remote_storage_samples_failed_total", "other") // an alert of the mixin reads it
 	f("h_bucket,h_sum", "h_sum", "h_bucket 10 to 0: drop")
 	f("h_bucket le=0.1,1,5,+Inf", `h_bucket{le="1"}`, "h_bucket 40 to 20: drop le 0.1, 5")
 	f("h_bucket le=0.1,1,5,+Inf", `histogram_quantile(0.9, rate(h_bucket[5m]))`)

@@ -216,7 +216,7 @@ func TestTrialRecordsOutputWithoutSideEffects(t *testing.T) {
 	if idle := fmt.Sprint(tr.listIdleSources()); !strings.Contains(idle, "file.broken it has found no log") || strings.Contains(idle, ".a ") {
 		t.Errorf("idle sources: %s", idle)
 	}
-	if targets := tr.listTargets(); len(targets) != 1 || targets[0].Interval != 500*time.Millisecond {
+	if targets, _ := tr.listTargets(Config{}); len(targets) != 1 || targets[0].Interval != 500*time.Millisecond {
 		t.Errorf("targets: %v", targets)
 	}
 

@@ -44,7 +44,7 @@ func parseMediaType(contentType, fallback string) string {
 }
 
 func withFinalNewline(body []byte) []byte {
-	if body[len(body)-1] == '\n' {
+	if len(body) == 0 || body[len(body)-1] == '\n' {
 		return body
 	}
 	return append(body, '\n')

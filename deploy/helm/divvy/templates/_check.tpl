@@ -48,7 +48,25 @@
 {{- end -}}
 
 {{- if $parts.autoscaled -}}
-{{- include "divvy.checkAutoscaling" (list $v $parts) -}}
+{{- include "divvy.loadWorkloads" . -}}
+{{- $cluster := first .Workloads -}}
+{{- include "divvy.checkAutoscaling" (list $cluster.Values (include "divvy.parts" $cluster | fromYaml)) -}}
+{{- end -}}
+{{- if ($v.largeCluster).enabled -}}
+{{- include "divvy.checkLargeCluster" $v -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Argument: the values. */}}
+{{- define "divvy.checkLargeCluster" -}}
+{{- if ne .controller.type "daemonset" -}}
+{{- fail "largeCluster divides the work of a DaemonSet: set controller.type=daemonset" -}}
+{{- end -}}
+{{- if .otlp.hostOnly -}}
+{{- fail "with largeCluster, the agents receive no OTLP: set otlp.hostOnly=false" -}}
+{{- end -}}
+{{- if and (or .metrics.forwardTo .logs.forwardTo) (not .largeCluster.agentConfig) -}}
+{{- fail "the agents do not get extraConfig: repeat the components that forwardTo needs in largeCluster.agentConfig" -}}
 {{- end -}}
 {{- end -}}
 
@@ -81,7 +99,7 @@
 {{- $scaling := $v.autoscaling -}}
 
 {{- if $parts.daemonSet -}}
-{{- fail "a DaemonSet cannot be autoscaled: set controller.type to statefulset or deployment" -}}
+{{- fail "a DaemonSet cannot be autoscaled: set largeCluster.enabled=true, or controller.type to statefulset or deployment" -}}
 {{- end -}}
 {{- if and $scaling.keda.enabled $scaling.hpa.enabled -}}
 {{- fail "two autoscalers would conflict: turn off autoscaling.keda.enabled or autoscaling.hpa.enabled" -}}

@@ -13,6 +13,13 @@ scrape_interval = {{ quote .Values.metrics.scrapeInterval }}
 {{- if or .Parts.kubelet .Parts.cadvisor }}
 discovery.kubernetes "nodes" {
 	role = "node"
+	{{- if .Parts.agent }}
+
+	selectors {
+		role  = "node"
+		field = "metadata.name=" + sys.env("K8S_NODE_NAME")
+	}
+	{{- end }}
 }
 
 discovery.relabel "nodes" {
@@ -69,8 +76,10 @@ prometheus.scrape "{{ $label }}" {
 		insecure_skip_verify = true
 		{{- end }}
 	}
+	{{- if not $.Parts.agent }}
 
 	{{ include "divvy.config.clustering" $ }}
+	{{- end }}
 }
 {{- end }}
 {{- end }}

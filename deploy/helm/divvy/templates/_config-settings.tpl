@@ -21,7 +21,7 @@ to whose Secret {secretKey: KEY} refers, or "".
 {{- define "divvy.config.body" -}}
 {{- $endpoint := index . 1 -}}
 {{- /* YAML does not distinguish these arguments from blocks. */ -}}
-{{- $mapArguments := list "claims" "custom_lookups" "endpoint_params" "expressions" "headers" "http_headers" "mapping" "proxy_connect_header" "values" -}}
+{{- $mapArguments := list "annotations_allowlist" "claims" "custom_lookups" "endpoint_params" "expressions" "headers" "http_headers" "labels_allowlist" "mapping" "match_labels" "params" "proxy_connect_header" "values" -}}
 
 {{- $arguments := "" -}}
 {{- $blocks := "" -}}

@@ -56,6 +56,11 @@ prometheus.exporter.kube_state "objects" {
 
 	namespaces = {{ include "divvy.config.list" . }}
 	{{- end }}
+	{{- if .Parts.minimal }}
+	{{- $names := regexFindAll "(?m)^kube_\\w+" (.Files.Get "minimal-metrics.txt") -1 }}
+
+	metric_allowlist = {{ include "divvy.config.list" (concat $names (.Values.metrics.addToMinimal | default list)) }}
+	{{- end }}
 	{{- with .Values.metrics.attachPodLabels }}
 
 	labels_allowlist = {pods = {{ include "divvy.config.list" . }}}

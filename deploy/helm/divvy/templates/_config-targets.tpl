@@ -51,9 +51,19 @@ does so for the parts of version 0.4.0, because an upgrade would otherwise remov
 {{- $service := "__meta_kubernetes_service_label_" }}
 {{- $names := list (print $pod "app_kubernetes_io_name") (print $service "app_kubernetes_io_name") }}
 {{- $systemNames := concat $names (list (print $pod "component") (print $pod "k8s_app") (print $service "k8s_app") (print $service "jobLabel")) }}
+{{- $ofHosts := .Parts.ofAgents | default .Parts }}
+
+{{- /* An exporter that is no pod describes another machine or cluster. */}}
+{{- $exporters := concat (list "__tmp_always" "__meta_kubernetes_pod_name") $names }}
+{{- with .Values.metrics.alwaysScrape }}
+{{- range $name := list "__meta_kubernetes_service_name" "__meta_kubernetes_pod_name" }}
+{{- $regex := join "|" $.Values.metrics.alwaysScrape }}
+{{- include "divvy.config.ruleBlock" (dict "source_labels" (list $namespace $name) "separator" "/" "regex" $regex "target_label" "__tmp_always" "replacement" "true") }}
+{{- end }}
+{{- end }}
 
 {{- if .Parts.kubeState }}
-{{- include "divvy.config.dropTargets" (list $names "(.*;)?kube-state-metrics(;.*)?") }}
+{{- include "divvy.config.dropTargets" (list $exporters ";[^;]+;(.*;)?kube-state-metrics(;.*)?") }}
 {{- end }}
 {{- if .Parts.coreDNS }}
 {{- include "divvy.config.dropTargets" (list (concat (list $namespace "__address__") $systemNames) "kube-system;.+:9153;(.*;)?kube-dns(;.*)?") }}
@@ -65,8 +75,8 @@ does so for the parts of version 0.4.0, because an upgrade would otherwise remov
 {{- end }}
 
 {{- if .Values.preset }}
-{{- if .Parts.hosts }}
-{{- include "divvy.config.dropTargets" (list $names "(.*;)?(prometheus-)?node-exporter(;.*)?") }}
+{{- if $ofHosts.hosts }}
+{{- include "divvy.config.dropTargets" (list $exporters ";[^;]+;(.*;)?(prometheus-)?node-exporter(;.*)?") }}
 {{- end }}
 {{- if .Parts.apiServer }}
 {{- include "divvy.config.dropTargets" (list (list $namespace "__meta_kubernetes_service_name" "__metrics_path__") "default;kubernetes;(/metrics)?") }}
@@ -74,10 +84,10 @@ does so for the parts of version 0.4.0, because an upgrade would otherwise remov
 
 {{- /* The Prometheus Operator maintains a Service of the kubelets. */}}
 {{- $kubelets := list (print $service "app_kubernetes_io_name") "__metrics_path__" }}
-{{- if .Parts.kubelet }}
+{{- if $ofHosts.kubelet }}
 {{- include "divvy.config.dropTargets" (list $kubelets "kubelet;/metrics(/probes)?") }}
 {{- end }}
-{{- if .Parts.cadvisor }}
+{{- if $ofHosts.cadvisor }}
 {{- include "divvy.config.dropTargets" (list $kubelets "kubelet;/metrics/cadvisor") }}
 {{- end }}
 {{- end }}
@@ -98,7 +108,7 @@ does so for the parts of version 0.4.0, because an upgrade would otherwise remov
 {{- define "divvy.config.exporterJobs" -}}
 {{- if .Values.preset }}
 {{- range $part, $name := dict "kubeState" "kube-state-metrics" "hosts" "(prometheus-)?node-exporter" }}
-{{- if not (get $.Parts $part) }}
+{{- if not (or (get $.Parts $part) (dig "ofAgents" $part false $.Parts)) }}
 
 	rule {
 		source_labels = ["__meta_kubernetes_pod_label_app_kubernetes_io_name", "__meta_kubernetes_service_label_app_kubernetes_io_name"]

@@ -8,10 +8,10 @@ of the configuration language. The templates of the parts get the context with P
 {{- $_ := set $context "Endpoints" (include "divvy.endpoints" . | fromJsonArray) -}}
 
 {{- $sections := list -}}
-{{- range list "tls" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsSteps" "logsSteps" "secretFiles" "metricsWriter" "logsWriter" "tracesWriter" -}}
+{{- range list "tls" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "agents" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsSteps" "logsSteps" "secretFiles" "metricsWriter" "logsWriter" "tracesWriter" -}}
 {{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}
 {{- end -}}
-{{- compact $sections | join "\n\n" -}}
+{{- include "divvy.config.applySettings" (list .Values (compact $sections | join "\n\n")) -}}
 {{- end -}}
 
 {{/* The data of the ConfigMap. A final newline, which some tools trim, would make the hash uncertain. */}}

@@ -40,6 +40,10 @@ metadata:
 {{ get (dict "daemonset" "DaemonSet" "statefulset" "StatefulSet" "deployment" "Deployment") .Values.controller.type }}
 {{- end -}}
 
+{{- define "divvy.portName" -}}
+{{ (.Values.port).name | default "http" }}
+{{- end -}}
+
 {{- define "divvy.serverName" -}}
 {{ .Values.tls.serverName | default (printf "%s.%s.svc" (include "divvy.name" .) .Release.Namespace) }}
 {{- end -}}

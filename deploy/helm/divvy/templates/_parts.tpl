@@ -2,7 +2,7 @@
 The parts that run, as YAML, with each "auto" resolved. The configuration, the permissions and
 the pod are all derived from it.
 */}}
-{{- define "divvy.parts" -}}
+{{- define "divvy.allParts" -}}
 {{- $v := .Values -}}
 {{- $daemonSet := eq $v.controller.type "daemonset" -}}
 {{- $metrics := not (empty $v.metrics.url) -}}

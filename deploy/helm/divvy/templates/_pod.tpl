@@ -6,7 +6,12 @@ changed ConfigMap itself. The templates in this file get the context with the fi
 {{- $v := .Values -}}
 metadata:
   labels:
-    {{- include "divvy.selector" . | nindent 4 }}
+    {{- include "divvy.workloadSelector" . | nindent 4 }}
+    {{- if .Parts.agent }}
+    divvy/role: agent
+    {{- else if or .Parts.daemonSet .Parts.shared }}
+    divvy/member: "true"
+    {{- end }}
     {{- with merge dict ($v.podLabels | default dict) ($v.commonLabels | default dict) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -19,7 +24,7 @@ spec:
   enableServiceLinks: false
   # A pod leaves the cluster within 15 seconds. Then it has
   # --feature.component-shutdown-deadline to deliver its queues or hand them to a peer.
-  terminationGracePeriodSeconds: {{ int $v.controller.terminationGracePeriodSeconds }}
+  terminationGracePeriodSeconds: {{ include "divvy.pod.stopDelay" . | int | add $v.controller.terminationGracePeriodSeconds }}
   {{- with $v.image.pullSecrets }}
   imagePullSecrets:
     {{- range . }}
@@ -36,8 +41,34 @@ spec:
     {{- include "divvy.pod.volumes" . | nindent 4 }}
 {{- end -}}
 
+{{/*
+Turning largeCluster off deletes all shared pods at once. They keep running for these seconds, in
+which an agent stops and returns as a member that can take their backlogs.
+*/}}
+{{- define "divvy.pod.stopDelay" -}}
+{{- if and .Parts.shared (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) -}}
+{{ add .Values.controller.terminationGracePeriodSeconds 30 }}
+{{- end -}}
+{{- end -}}
+
+{{/* As JSON. A pod of a DaemonSet never starts on a virtual node, and would block every rollout. */}}
+{{- define "divvy.pod.affinity" -}}
+{{- $affinity := .Values.affinity | default dict | deepCopy -}}
+{{- if eq .Values.controller.type "daemonset" -}}
+{{- $term := dict "matchExpressions" (list
+  (dict "key" "eks.amazonaws.com/compute-type" "operator" "NotIn" "values" (list "fargate"))
+  (dict "key" "type" "operator" "NotIn" "values" (list "virtual-kubelet"))) -}}
+{{- $required := dict "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" (list $term)) -}}
+{{- $affinity = merge $affinity (dict "nodeAffinity" $required) -}}
+{{- end -}}
+{{- toJson $affinity -}}
+{{- end -}}
+
 {{- define "divvy.pod.scheduling" -}}
-{{- range $field := list "priorityClassName" "nodeSelector" "affinity" "tolerations" }}
+{{- with include "divvy.pod.affinity" . | fromJson }}
+{{ dict "affinity" . | toYaml }}
+{{- end }}
+{{- range $field := list "priorityClassName" "nodeSelector" "tolerations" }}
 {{- with get $.Values $field }}
 {{ dict $field . | toYaml }}
 {{- end }}
@@ -50,7 +81,7 @@ topologySpreadConstraints:
     whenUnsatisfiable: ScheduleAnyway
     labelSelector:
       matchLabels:
-        {{- include "divvy.selector" . | nindent 8 }}
+        {{- include "divvy.workloadSelector" . | nindent 8 }}
 {{- else if not .Values.tolerations }}
 tolerations:
   - operator: Exists
@@ -94,11 +125,25 @@ env:
   - name: DIVVY_ADDR
     value: https://127.0.0.1:12345
   {{- end }}
+  {{- if .Role }}
+  - name: DIVVY_SCOPE_NOTE
+    value: {{ include "divvy.scopeNote" . | quote }}
+  {{- end }}
   {{- with $v.extraEnv }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- with $v.envFrom }}
+envFrom:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with include "divvy.pod.stopDelay" . }}
+lifecycle:
+  preStop:
+    sleep:
+      seconds: {{ . }}
+{{- end }}
 ports:
-  - name: http
+  - name: {{ include "divvy.portName" . }}
     containerPort: 12345
   {{- if .Parts.otlp }}
   - name: otlp-grpc
@@ -114,7 +159,7 @@ ports:
 readinessProbe:
   httpGet:
     path: /-/ready
-    port: http
+    port: {{ include "divvy.portName" . }}
     {{- if $v.tls.enabled }}
     scheme: HTTPS
     {{- end }}
@@ -167,6 +212,19 @@ securityContext:
 - --server.http.listen-addr=0.0.0.0:12345
 - --storage.path=/var/lib/divvy
 - --feature.component-shutdown-deadline={{ sub $v.controller.terminationGracePeriodSeconds 20 }}s
+{{- if .Parts.agent }}
+- --cluster.node-name=$(K8S_NODE_NAME)
+{{- else }}
+{{ include "divvy.pod.clusterArgs" . }}
+{{- end }}
+{{- range .Values.extraArgs }}
+- {{ quote . }}
+{{- end }}
+- /etc/divvy
+{{- end -}}
+
+{{- define "divvy.pod.clusterArgs" -}}
+{{- $v := .Values -}}
 - --cluster.enabled
 - --cluster.join-addresses={{ include "divvy.name" . }}
 - --cluster.advertise-address=$(POD_IP)
@@ -193,10 +251,6 @@ securityContext:
 - --cluster.tls-key-path=/etc/divvy-secrets/tls/tls.key
 - --cluster.tls-server-name={{ include "divvy.serverName" . }}
 {{- end }}
-{{- range $v.extraArgs }}
-- {{ quote . }}
-{{- end }}
-- /etc/divvy
 {{- end -}}
 
 {{/* Of two replicas, a majority would pause during each rollout. */}}

@@ -86,10 +86,14 @@
 {{- if .coreDNS }}
 {{ include "divvy.endpointRules" . }}
 {{- else if .system }}
+{{ include "divvy.podRules" . }}
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.podRules" -}}
 - apiGroups: [""]
   resources: [pods]
   verbs: [list, watch]
-{{- end }}
 {{- end -}}
 
 {{- define "divvy.endpointRules" -}}

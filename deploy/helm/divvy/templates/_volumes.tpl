@@ -78,7 +78,7 @@ items:
 {{- define "divvy.pod.volumes" -}}
 - name: config
   configMap:
-    name: {{ include "divvy.name" . }}
+    name: {{ include "divvy.name" . }}{{ include "divvy.roleSuffix" . }}
 {{- if .Parts.daemonSet }}
 - name: data
   hostPath:

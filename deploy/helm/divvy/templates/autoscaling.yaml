@@ -16,6 +16,8 @@ behavior:
         periodSeconds: {{ mul 2 .Values.controller.terminationGracePeriodSeconds | min 1800 }}
 {{- end -}}
 
+{{- include "divvy.loadWorkloads" . -}}
+{{- with first .Workloads -}}
 {{- $scaling := .Values.autoscaling -}}
 {{- if $scaling.keda.enabled -}}
 apiVersion: keda.sh/v1alpha1
@@ -59,4 +61,5 @@ spec:
         target:
           type: AverageValue
           averageValue: "1"
+{{- end }}
 {{- end }}

@@ -1,3 +1,5 @@
+{{- include "divvy.loadWorkloads" . -}}
+{{- with first .Workloads -}}
 {{- if .Values.podDisruptionBudget.enabled -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -12,5 +14,6 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
-      {{- include "divvy.selector" . | nindent 6 }}
+      {{- include "divvy.workloadSelector" . | nindent 6 }}
+{{- end }}
 {{- end }}

@@ -28,6 +28,10 @@ metadata:
 
 {{- include "divvy.role" (list . (print $name ":peers") .Release.Namespace (include "divvy.peerRules" .)) }}
 
+{{- if and (.Values.largeCluster).enabled $parts.self }}
+{{- include "divvy.role" (list . (print $name ":agents") .Release.Namespace (include "divvy.podRules" .)) }}
+{{- end }}
+
 {{- if $parts.apiServer }}
 {{- include "divvy.role" (list . (print $name ":apiserver") "default" (include "divvy.endpointRules" .)) }}
 {{- end }}

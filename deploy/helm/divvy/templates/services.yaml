@@ -8,10 +8,13 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{- include "divvy.selector" . | nindent 4 }}
+    {{- include "divvy.memberSelector" . | nindent 4 }}
   ports:
-    - name: http
+    - name: {{ include "divvy.portName" . }}
       port: 12345
+      {{- with (.Values.port).appProtocol }}
+      appProtocol: {{ quote . }}
+      {{- end }}
 {{- if $parts.otlp }}
 ---
 apiVersion: v1
@@ -22,13 +25,15 @@ spec:
   internalTrafficPolicy: Local
   {{- end }}
   selector:
-    {{- include "divvy.selector" . | nindent 4 }}
+    {{- include "divvy.memberSelector" . | nindent 4 }}
   ports:
     - name: otlp-grpc
       port: 4317
+      targetPort: otlp-grpc
       appProtocol: grpc
     - name: otlp-http
       port: 4318
+      targetPort: otlp-http
       appProtocol: http
 {{- end }}
 {{- if .Values.autoscaling.keda.enabled }}
@@ -39,10 +44,13 @@ kind: Service
 {{ include "divvy.metadata" (list . "-api") }}
 spec:
   selector:
-    {{- include "divvy.selector" . | nindent 4 }}
+    {{- include "divvy.memberSelector" . | nindent 4 }}
   ports:
-    - name: http
+    - name: {{ include "divvy.portName" . }}
       port: 12345
+      {{- with (.Values.port).appProtocol }}
+      appProtocol: {{ quote . }}
+      {{- end }}
 {{- end }}
 {{- with .Values.extraPorts }}
 ---
@@ -51,7 +59,7 @@ kind: Service
 {{ include "divvy.metadata" (list $ "-extra") }}
 spec:
   selector:
-    {{- include "divvy.selector" $ | nindent 4 }}
+    {{- include "divvy.memberSelector" $ | nindent 4 }}
   ports:
     {{- range . }}
     - {{ omit . "hostPort" | toJson }}

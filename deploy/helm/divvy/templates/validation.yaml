@@ -21,7 +21,7 @@ spec:
     {{- end }}
   {{- end }}
   nodeSelector: {{ toJson $v.nodeSelector }}
-  affinity: {{ pick ($v.affinity | default dict) "nodeAffinity" | toJson }}
+  affinity: {{ pick (include "divvy.pod.affinity" . | fromJson) "nodeAffinity" | toJson }}
   {{- if $v.tolerations }}
   tolerations: {{ toJson $v.tolerations }}
   {{- else if eq $v.controller.type "daemonset" }}
@@ -48,6 +48,13 @@ spec:
         {{- $_ := unset ((.valueFrom).resourceFieldRef | default dict) "containerName" }}
         - {{ toJson . }}
         {{- end }}
+      {{- with $v.envFrom }}
+      envFrom:
+        {{- range deepCopy . }}
+        {{- $_ := set (.secretRef | default .configMapRef) "optional" true }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- end }}
       terminationMessagePolicy: FallbackToLogsOnError
       resources: {{ ($v.validation).resources | default $v.resources | toJson }}
       {{- include "divvy.pod.containerSecurityContext" . | nindent 6 }}
@@ -61,7 +68,7 @@ spec:
   volumes:
     - name: config
       configMap:
-        name: {{ include "divvy.name" . }}-check
+        name: {{ include "divvy.name" . }}-check{{ include "divvy.roleSuffix" . }}
     {{- range $name, $secret := $secrets }}
     - name: {{ $name }}-secret
       secret:
@@ -76,12 +83,15 @@ helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end -}}
 
 {{- if include "divvy.isOnByDefault" (.Values.validation).enabled }}
+{{- include "divvy.loadWorkloads" . }}
+{{- range .Workloads }}
 {{- $pod := include "divvy.validation.pod" . }}
 {{- /* kubectl apply cannot change the pod of a Job, so the name depends on it. It has at most 63 characters. */}}
-{{- $suffix := print "-check-" (sha256sum $pod | trunc 4) -}}
+{{- $suffix := print "-check-" (sha256sum $pod | trunc 4) }}
+---
 apiVersion: v1
 kind: ConfigMap
-{{ include "divvy.metadata" (list . "-check") }}
+{{ include "divvy.metadata" (list . (print "-check" (include "divvy.roleSuffix" .))) }}
   annotations:
     {{- include "divvy.validation.hook" . | nindent 4 }}
     helm.sh/hook-weight: "-1"
@@ -100,4 +110,5 @@ spec:
   ttlSecondsAfterFinished: 600
   template:
     {{- $pod | nindent 4 }}
+{{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- include "divvy.check" . -}}
+{{- define "divvy.workload" -}}
 {{- $parts := include "divvy.parts" . | fromYaml -}}
 {{- $type := .Values.controller.type -}}
 
@@ -36,7 +36,7 @@ spec:
   updateStrategy:
     rollingUpdate:
       maxSurge: 0
-      maxUnavailable: {{ .Values.controller.maxUnavailable | default 1 }}
+      maxUnavailable: {{ .Values.controller.maxUnavailable | default (empty $parts.agent | ternary 1 "10%") }}
   {{- else if eq $type "deployment" }}
   strategy:
     rollingUpdate:
@@ -53,9 +53,9 @@ spec:
   {{- end }}
   selector:
     matchLabels:
-      {{- include "divvy.selector" . | nindent 6 }}
+      {{- include "divvy.workloadSelector" . | nindent 6 }}
   template:
-    {{- include "divvy.pod" (dict "Values" .Values "Release" .Release "Chart" .Chart "Parts" $parts) | nindent 4 }}
+    {{- include "divvy.pod" (set (omit . "Parts") "Parts" $parts) | nindent 4 }}
   {{- if eq $type "statefulset" }}
   volumeClaimTemplates:
     - metadata:
@@ -69,3 +69,11 @@ spec:
           requests:
             storage: {{ .Values.storage.size }}
   {{- end }}
+{{- end -}}
+
+{{- include "divvy.check" . -}}
+{{- include "divvy.loadWorkloads" . -}}
+{{- range .Workloads }}
+---
+{{ include "divvy.workload" . }}
+{{- end }}

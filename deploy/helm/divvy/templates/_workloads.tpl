@@ -1,0 +1,161 @@
+{{/*
+With largeCluster, a release has two workloads. The same templates render each, from a context
+with its own Role and values:
+
+  agent    the DaemonSet, without clustering. It keeps its name and its storage.
+  shared   a Deployment. Its pods join the pods of the DaemonSet while those are still members,
+           so targets and backlogs move between the layouts as in any rollout.
+
+Each has a ConfigMap of its own, so that a pod of the other layout keeps its configuration.
+*/}}
+
+{{/* Sets Workloads of the context to a context for each workload. The first is the cluster. */}}
+{{- define "divvy.loadWorkloads" -}}
+{{- $base := pick . "Values" "Release" "Chart" "Files" "Capabilities" -}}
+{{- $workloads := list $base -}}
+
+{{- if (.Values.largeCluster).enabled -}}
+{{- $_ := include "divvy.parts" . -}}{{/* the copies of the values share its lookups */}}
+{{- $workloads = list -}}
+{{- range $role := list "shared" "agent" -}}
+{{- $context := set (omit $base "Values") "Role" $role -}}
+{{- $_ := set $context "Values" (toJson $.Values | fromJson) -}}
+{{- include (print "divvy.adjustValues." $role) $context.Values -}}
+{{- $workloads = append $workloads $context -}}
+{{- end -}}
+{{- end -}}
+
+{{- $_ := set . "Workloads" $workloads -}}
+{{- end -}}
+
+{{- define "divvy.adjustValues.shared" -}}
+{{- $_ := set .controller "type" "deployment" -}}
+{{- $_ := set .controller "maxUnavailable" "" -}}
+{{- $_ := set .logs.pods "source" (replace "auto" "files" .logs.pods.source) -}}
+
+{{- $resources := dict "requests" (dict "cpu" "250m" "memory" "1Gi") "limits" (dict "memory" "2Gi") -}}
+{{- $_ := set . "resources" (.largeCluster.resources | default $resources) -}}
+{{- $_ := set . "nodeSelector" (.largeCluster.nodeSelector | default .nodeSelector) -}}
+{{- $_ := set . "tolerations" .largeCluster.tolerations -}}
+{{- include "divvy.keepPorts" (list . false) -}}
+{{- end -}}
+
+{{- define "divvy.adjustValues.agent" -}}
+{{- $_ := set .cluster "useSecret" false -}}
+{{- $_ := set . "extraConfig" (.largeCluster.agentConfig | default "") -}}
+{{- include "divvy.keepPorts" (list . true) -}}
+
+{{- /* Each agent would write the same aggregate. */ -}}
+{{- $_ := unset .metrics "aggregation" -}}
+{{- $_ := unset (.metrics.reduce | default dict) "aggregations" -}}
+{{- end -}}
+
+{{/* Arguments: the values, and whether to keep the extraPorts with a hostPort, or the others. */}}
+{{- define "divvy.keepPorts" -}}
+{{- $kept := list -}}
+{{- range (first .).extraPorts -}}
+{{- if eq (hasKey . "hostPort") (last $) -}}
+{{- $kept = append $kept . -}}
+{{- end -}}
+{{- end -}}
+{{- $_ := set (first .) "extraPorts" $kept -}}
+{{- end -}}
+
+{{/* The parts of one workload, as YAML. Without a Role, they are those of the whole release. */}}
+{{- define "divvy.parts" -}}
+{{- if not .Role -}}
+{{ include "divvy.allParts" . }}
+{{- else -}}
+{{- $all := include "divvy.allParts" . | fromYaml -}}
+{{- $parts := dict "daemonSet" true "agent" true "autoscaled" false "system" list "monitors" list -}}
+
+{{- if eq .Role "agent" -}}
+{{- $parts = merge $parts (pick $all "kubelet" "cadvisor" "probes" "hosts" "logFiles" "minimal") -}}
+{{- else -}}
+{{- $parts = omit $all "kubelet" "cadvisor" "probes" "hosts" "logFiles" -}}
+{{- $_ := set $parts "shared" true -}}
+{{- $_ := set $parts "ofAgents" (dict "kubelet" $all.kubelet "cadvisor" $all.cadvisor "hosts" .Values.metrics.hosts.enabled) -}}
+{{- end -}}
+{{- toYaml $parts -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The suffix of the names of a workload's ConfigMaps. */}}
+{{- define "divvy.roleSuffix" -}}
+{{ with .Role }}-{{ . }}{{ end }}
+{{- end -}}
+
+{{/* The selector of a workload. That of the DaemonSet cannot change. */}}
+{{- define "divvy.workloadSelector" -}}
+{{ include "divvy.selector" . }}
+{{- if eq (toString .Role) "shared" }}
+divvy/role: shared
+{{- end }}
+{{- end -}}
+
+{{/* The selector of the members of the cluster, in whichever workload they are. */}}
+{{- define "divvy.memberSelector" -}}
+{{ include "divvy.selector" . }}
+{{- if (.Values.largeCluster).enabled }}
+divvy/member: "true"
+{{- end }}
+{{- end -}}
+
+{{/* For the commands that would otherwise seem to answer for the whole release. */}}
+{{- define "divvy.scopeNote" -}}
+{{- if .Parts.agent -}}
+This agent sees only the metrics and logs of its host. For all others, ask deployment/{{ include "divvy.name" . }}.
+{{- else -}}
+These pods do not see the metrics of hosts, kubelets and containers, nor log files. For those, ask a pod with the label divvy/role=agent.
+{{- end -}}
+{{- end -}}
+
+{{- define "divvy.config.agents" -}}
+{{- if and .Parts.shared .Parts.self }}
+discovery.kubernetes "agents" {
+	role = "pod"
+
+	namespaces {
+		names = [{{ quote .Release.Namespace }}]
+	}
+
+	selectors {
+		role  = "pod"
+		label = "divvy/role=agent,app.kubernetes.io/instance={{ .Release.Name }}"
+	}
+}
+
+discovery.relabel "agents" {
+	targets = discovery.kubernetes.agents.targets
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_container_port_number") "regex" "12345" "action" "keep") }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_node_name") "target_label" "instance") }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_namespace") "target_label" "namespace") }}
+	{{- include "divvy.config.ruleBlock" (dict "replacement" "agent" "target_label" "divvy_role") }}
+
+	rule {
+		// The status names a target by its URL.
+		source_labels = ["instance"]
+		target_label  = "__param_host"
+	}
+}
+
+prometheus.scrape "agents" {
+	targets    = discovery.relabel.agents.output
+	forward_to = [{{ include "divvy.systemReceiver" . }}]
+	job_name   = {{ include "divvy.jobName" (list . "self") }} + "-agent"
+
+	{{ include "divvy.config.schedule" . }}
+	{{- if .Values.tls.enabled }}
+
+	scheme = "https"
+
+	tls_config {
+		ca_file     = "/etc/divvy-secrets/tls/ca.crt"
+		server_name = {{ include "divvy.serverName" . | quote }}
+	}
+	{{- end }}
+
+	{{ include "divvy.config.clustering" . }}
+}
+{{- end }}
+{{- end -}}
