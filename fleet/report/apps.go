@@ -30,24 +30,29 @@ func nameApp(discovered telemetry.Labels) string {
 	return get("namespace") + "/" + name
 }
 
-// nameApps sets each value of apps to the application of that target.
-func (l *localTargets) nameApps(apps map[rowKey]string) {
+// findPodHost returns the Kubernetes node of a discovered pod, or "".
+func findPodHost(discovered telemetry.Labels) string {
+	return discovered.Get("__meta_kubernetes_pod_node_name")
+}
+
+// nameTargets sets each value of names to the result of name for that target.
+func (l *localTargets) nameTargets(names map[rowKey]string, name func(discovered telemetry.Labels) string) {
 	if l.cfg.Origins == nil {
 		return
 	}
 
 	components := map[string]bool{}
-	for key := range apps {
+	for key := range names {
 		components[key.component] = true
 	}
 
 	for id := range components {
 		isWanted := func(key owner.Key) bool {
-			_, ok := apps[rowKey{component: id, key: key}]
+			_, ok := names[rowKey{component: id, key: key}]
 			return ok
 		}
 		for key, discovered := range l.cfg.Origins(id, isWanted) {
-			apps[rowKey{component: id, key: key}] = nameApp(discovered)
+			names[rowKey{component: id, key: key}] = name(discovered)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
@@ -24,7 +25,12 @@ type DownGroup struct {
 	Err   string    `json:"error"`         // without the parts that differ between targets; empty: various
 	Count int       `json:"count"`
 	Since time.Time `json:"since,omitzero"` // zero from an older build
+
+	Hosts NodeSet `json:"hosts,omitzero"` // of the first maxDownHosts targets, if they are pods
 }
+
+// maxDownHosts bounds a report. With more targets, the hosts are unlikely to be the cause.
+const maxDownHosts = 10
 
 // groupFailing returns the groups of the owned targets that are down.
 func (l *localTargets) groupFailing() []DownGroup {
@@ -34,8 +40,10 @@ func (l *localTargets) groupFailing() []DownGroup {
 		apps[rowKey{component: out.Component, key: out.Key}] = ""
 	}
 
-	l.nameApps(apps)
-	return groupOutages(down, apps)
+	hosts := maps.Clone(apps)
+	l.nameTargets(apps, nameApp)
+	l.nameTargets(hosts, findPodHost)
+	return groupOutages(down, apps, hosts)
 }
 
 func (o *outageTracker) listFailing() []Outage {
@@ -50,7 +58,7 @@ func (o *outageTracker) listFailing() []Outage {
 }
 
 // groupOutages returns the newest groups of outages.
-func groupOutages(list []Outage, apps map[rowKey]string) []DownGroup {
+func groupOutages(list []Outage, apps, hosts map[rowKey]string) []DownGroup {
 	byKey := map[[3]string]DownGroup{}
 	reasons := map[string]string{} // by cause, which most outages share
 	for _, out := range list {
@@ -62,9 +70,17 @@ func groupOutages(list []Outage, apps map[rowKey]string) []DownGroup {
 			reasons[out.Cause] = condition.FindReason(out.Cause)
 		}
 
-		app := apps[rowKey{component: out.Component, key: out.Key}]
+		target := rowKey{component: out.Component, key: out.Key}
+		app := apps[target]
 		key := [3]string{out.Job, app, reasons[out.Cause]}
+
+		known := byKey[key].Hosts
+		if hosts[target] != "" && byKey[key].Count < maxDownHosts {
+			known = NewNodeSet(append(known.Names(), hosts[target])...)
+		}
+
 		byKey[key] = DownGroup{
+			Hosts: known,
 			Job:   out.Job,
 			App:   app,
 			Err:   fmt.Sprintf("%.*s", maxDownError, formatCause(out.Cause)),
@@ -98,6 +114,7 @@ func listDownGroups(n *Node) (groups []DownGroup) {
 // listTargetProblems returns a problem for each job and each cause for which its targets are down.
 func listTargetProblems(nodes []Node) (list []Problem) {
 	byKey := map[[3]string]Problem{}
+	hosts := map[[3]string][]string{}
 	for i := range nodes {
 		for _, g := range listDownGroups(&nodes[i]) {
 			reason := condition.FindReason(g.Err)
@@ -108,6 +125,7 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 			p.Since = chooseEarlier(p.Since, g.Since)
 			p.Nodes = NewNodeSet(append(p.Nodes.Names(), nodes[i].Name)...)
 			byKey[key] = p
+			hosts[key] = append(hosts[key], g.Hosts.Names()...)
 		}
 	}
 
@@ -118,7 +136,11 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 		}
 	}
 
-	for _, p := range byKey {
+	for key, p := range byKey {
+		if len(hosts[key]) > 0 && p.Count <= maxDownHosts {
+			p.Cause += "; on host " + strings.Join(NewNodeSet(hosts[key]...).Names(), ", ")
+		}
+
 		p.Cause = joinClauses(describeDownShare(p, totals[[2]string{p.Job, p.App}]), p.Cause)
 		p.Text = p.Cause
 		list = append(list, applyRule(p))

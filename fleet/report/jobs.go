@@ -131,7 +131,7 @@ func (l *localTargets) countOwned() jobTable {
 	for _, t := range owned {
 		apps[rowKey{component: t.Component, key: t.Key}] = ""
 	}
-	l.nameApps(apps)
+	l.nameTargets(apps, nameApp)
 
 	table := jobTable{}
 	for _, t := range owned {

@@ -131,12 +131,6 @@ discovery.relabel "agents" {
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_node_name") "target_label" "instance") }}
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_namespace") "target_label" "namespace") }}
 	{{- include "divvy.config.ruleBlock" (dict "replacement" "agent" "target_label" "divvy_role") }}
-
-	rule {
-		// The status names a target by its URL.
-		source_labels = ["instance"]
-		target_label  = "__param_host"
-	}
 }
 
 prometheus.scrape "agents" {
