@@ -9,7 +9,8 @@ preset: ""
 # a Deployment of controller.replicas pods collects the rest. That one can autoscale.
 largeCluster:
   enabled: false
-  # Of the Deployment. Empty resources: requests of 250m and 1Gi, and a limit of 2Gi.
+  # Of the Deployment. Empty resources: requests of 250m and 1Gi, and a limit of 2Gi. It has
+  # the agents' affinity, and by default their nodeSelector.
   resources: {}
   nodeSelector: {}
   tolerations: []

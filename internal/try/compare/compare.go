@@ -39,6 +39,7 @@ type Line struct {
 type Target struct {
 	Labels     labels.Labels
 	Interval   time.Duration
+	IsDown     bool // its last scrape has failed
 	IsEmbedded bool // it is an exporter in the collector
 	IsLeftOut  bool // it is the present collector, or the receiver
 }

@@ -90,6 +90,9 @@ func (s Section) write(w io.Writer) {
 	if sum.Undecided > 0 {
 		fmt.Fprintf(w, "%d more are undecided, because they lie at the start or end of the trial or of their source.\n", sum.Undecided)
 	}
+	for _, log := range s.UndecidedLogs[:min(len(s.UndecidedLogs), shownItems)] {
+		fmt.Fprintf(w, "Only the receiver has a burst of lines from %s. divvy may lose them, unless the log is new.\n", escape(log))
+	}
 	if s.Error != "" {
 		fmt.Fprintf(w, "Error: %s\n", escape(s.Error))
 	}

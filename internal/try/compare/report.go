@@ -30,6 +30,8 @@ type Section struct {
 	Notes     []string `json:"notes,omitempty"` // about sampling, and labels that the receiver adds
 	Error     string   `json:"error,omitempty"` // why the comparison is incomplete
 
+	UndecidedLogs []string `json:"undecidedLogs,omitempty"` // of which only the receiver has a burst of lines
+
 	IsSampled  bool `json:"sampled,omitempty"`    // the largest jobs are compared in part
 	Targets    int  `json:"targets,omitempty"`    // whose health is compared
 	HealthOnly int  `json:"healthOnly,omitempty"` // those of them whose other series are outside the sample
@@ -93,7 +95,8 @@ func (r Report) Judge() Verdict {
 	differs := func(s Section) bool { return slices.ContainsFunc(s.Jobs, Job.differs) }
 	isUndecided := func(j Job) bool { return j.Equal+j.countUnequal() == 0 }
 	isIncomplete := func(s Section) bool {
-		return s.Error != "" || s.sumJobs().Equal == 0 || (s.Signal == "logs" && slices.ContainsFunc(s.Jobs, isUndecided))
+		hasUndecidedLog := len(s.UndecidedLogs) > 0 || (s.Signal == "logs" && slices.ContainsFunc(s.Jobs, isUndecided))
+		return s.Error != "" || s.sumJobs().Equal == 0 || hasUndecidedLog
 	}
 
 	switch {

@@ -48,7 +48,7 @@ func (f *File) addDataSource(o object, key string) {
 
 // addServiceGraph stands for the queries that are built into Grafana's service graph and its table of spans.
 func (f *File) addServiceGraph(place string) {
-	f.addQuery(`{__name__=~"traces_(service_graph|spanmetrics)_.+"}`, position{place: joinPlaces(place, "service graph")})
+	f.addQuery(`{__name__=~"traces_(service_graph|span_?metrics)_.+"}`, position{place: joinPlaces(place, "service graph")})
 }
 
 // RunsPromQL reports whether the queries of a plugin of Grafana are PromQL.

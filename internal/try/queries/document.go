@@ -88,15 +88,24 @@ func (p part) isFailedExport(text string, documents []any) bool {
 	if !hasDataExtension(p.name) {
 		return false
 	}
+
+	text = strings.TrimSpace(text)
+	isJSON := filepath.Ext(strings.TrimSuffix(p.name, ".gz")) == ".json"
 	if len(documents) == 0 {
-		isJSON := filepath.Ext(strings.TrimSuffix(p.name, ".gz")) == ".json"
-		return isJSON || (p.depth == 0 && strings.TrimSpace(text) == "")
+		return isJSON || (p.depth == 0 && text == "")
 	}
 
 	first := documents[0]
-	return cmp.Or(lookup[string](first), lookup[string](first, "message"), lookup[string](first, "error")) != "" &&
-		!isEmbeddedDocument(text)
+	isText := lookup[string](first) != "" || (isJSON && !strings.ContainsAny(text, "{["))
+	hasError := false
+	for key, value := range lookup[object](first) {
+		hasError = hasError || errorKey.MatchString(key) || (key == "dashboard" && value == nil)
+	}
+	return (isText || hasError) && !isEmbeddedDocument(text)
 }
+
+// errorKey matches the fields of the errors of APIs, and the start of kubectl's.
+var errorKey = regexp.MustCompile(`(?i)^(errors?\b|message$|detail$)`)
 
 func (f *File) addInvalidText(text string, p part, err error) {
 	problem := "neither JSON nor YAML"

@@ -35,7 +35,13 @@ func (t *trial) listTargets(cfg Config) (list []compare.Target, leftOut []compar
 			if role != "" {
 				leftOut = append(leftOut, compare.Omission{Component: id, Reason: "the target " + u.Host + " is " + role, Data: "its metrics"})
 			}
-			list = append(list, compare.Target{Labels: target.Labels, Interval: target.Interval, IsEmbedded: isEmbedded, IsLeftOut: role != ""})
+			list = append(list, compare.Target{
+				Labels:     target.Labels,
+				Interval:   target.Interval,
+				IsDown:     target.Health == status.Down,
+				IsEmbedded: isEmbedded,
+				IsLeftOut:  role != "",
+			})
 		}
 	}
 	return list, leftOut

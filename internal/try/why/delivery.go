@@ -13,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/pipeline"
@@ -89,6 +90,9 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		text = "rejected; the last response was " + cmp.Or(findTenantError(endpoints[n], tenant), endpoints[n].LastFailure)
 	}
 
+	if outcome == trail.Waiting { // one node may have the error, while the others wait for it
+		i.Variant += condition.FindReason(text)
+	}
 	if outcome == trail.Unknown && i.Outcome != trail.Sent { // an earlier step knows more
 		outcome = i.Outcome
 	}
@@ -136,6 +140,8 @@ func judgeQueue(e status.Endpoint, tenant string) (trail.Outcome, string) {
 		return trail.Unknown, fmt.Sprintf("handed to node %s, because this node's requests fail; see divvy fleet status", e.Via)
 	case tenantErr != "":
 		return trail.Waiting, "waiting, because the tenant's requests fail: " + tenantErr
+	case hasOwnQueue && isBehind && findTenantError(e, tenant) != "":
+		return trail.Waiting, "waiting; the tenant's last response was " + findTenantError(e, tenant)
 	case hasOwnQueue && isBehind:
 		return trail.Waiting, "waiting behind the tenant's older data, which may be on another node; see divvy fleet status"
 	case isBehind && isMainCurrent && e.Apart > 0:

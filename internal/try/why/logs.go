@@ -29,7 +29,7 @@ const quietAfter = time.Minute
 
 // followLogs follows a line from each log that the query names.
 func (s *search) followLogs(ctx context.Context) {
-	name := s.query.Text
+	name := strings.TrimPrefix(s.query.Text, "./")
 	hasExactName := slices.ContainsFunc(s.Logs, func(l status.Source) bool { return l.Name == name })
 	mayBePart := len(s.wanted) == 0 && !hasExactName && !filepath.IsAbs(name)
 

@@ -46,6 +46,7 @@ apiServer: {{ and $metrics $v.metrics.apiServer.enabled }}
 hosts: {{ and $metrics $v.metrics.hosts.enabled $daemonSet }}
 annotatedPods: {{ and $metrics $v.metrics.annotatedPods.enabled }}
 self: {{ and $metrics $v.metrics.self.enabled }}
+watchesAgents: {{ and $metrics $v.metrics.self.enabled (not (empty ($v.largeCluster).enabled)) }}
 monitors: {{ toJson $monitors }}
 monitorsUseToken: {{ and (has "servicemonitors" $monitors) (not (empty $v.metrics.monitors.allowArbitraryFileAccess)) }}
 

@@ -29,6 +29,7 @@ Each has a ConfigMap of its own, so that a pod of the other layout keeps its con
 {{- end -}}
 
 {{- define "divvy.adjustValues.shared" -}}
+{{- $_ := set . "agents" (pick . "nodeSelector" "affinity" "tolerations") -}}
 {{- $_ := set .controller "type" "deployment" -}}
 {{- $_ := set .controller "maxUnavailable" "" -}}
 {{- $_ := set .logs.pods "source" (replace "auto" "files" .logs.pods.source) -}}
@@ -110,8 +111,35 @@ These pods do not see the metrics of hosts, kubelets and containers, nor log fil
 {{- end -}}
 {{- end -}}
 
+{{- define "divvy.config.absentAgents" }}
+// A pending pod is no target, so each host without an agent gets one that is down.
+discovery.kubernetes "hosts" {
+	role = "node"
+
+	selectors {
+		role  = "node"
+		label = "{{ range $name, $value := .Values.agents.nodeSelector }}{{ $name }}={{ $value }},{{ end }}eks.amazonaws.com/compute-type!=fargate,type!=virtual-kubelet"
+	}
+}
+{{- range $label, $targets := dict "all_hosts" "discovery.kubernetes.hosts.targets" "served_hosts" "discovery.relabel.agents.output" }}
+
+discovery.relabel "{{ $label }}" {
+	targets = {{ $targets }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "instance") "target_label" "__address__" "replacement" "${1}.has-no-agent.invalid.:12345") }}
+}
+{{- end }}
+{{- include "divvy.config.deduplicate" (list "all_hosts" (list "discovery.relabel.served_hosts.output")) }}
+
+discovery.relabel "absent_agents" {
+	targets = discovery.deduplicate.all_hosts.output
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "instance") "target_label" "__meta_kubernetes_pod_node_name") }}
+	{{- include "divvy.config.ruleBlock" (dict "replacement" .Release.Namespace "target_label" "namespace") }}
+	{{- include "divvy.config.ruleBlock" (dict "replacement" "agent" "target_label" "divvy_role") }}
+}
+{{- end -}}
+
 {{- define "divvy.config.agents" -}}
-{{- if and .Parts.shared .Parts.self }}
+{{- if .Parts.watchesAgents }}
 discovery.kubernetes "agents" {
 	role = "pod"
 
@@ -133,8 +161,14 @@ discovery.relabel "agents" {
 	{{- include "divvy.config.ruleBlock" (dict "replacement" "agent" "target_label" "divvy_role") }}
 }
 
+{{- /* With these values, no selector says which hosts should have an agent. */}}
+{{- $knowsHosts := not (or .Values.agents.affinity .Values.agents.tolerations) }}
+{{- if $knowsHosts }}
+{{ include "divvy.config.absentAgents" . }}
+{{- end }}
+
 prometheus.scrape "agents" {
-	targets    = discovery.relabel.agents.output
+	targets    = array.concat(discovery.relabel.agents.output{{ if $knowsHosts }}, discovery.relabel.absent_agents.output{{ end }})
 	forward_to = [{{ include "divvy.systemReceiver" . }}]
 	job_name   = {{ include "divvy.jobName" (list . "self") }} + "-agent"
 

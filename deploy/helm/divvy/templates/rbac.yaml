@@ -28,7 +28,7 @@ metadata:
 
 {{- include "divvy.role" (list . (print $name ":peers") .Release.Namespace (include "divvy.peerRules" .)) }}
 
-{{- if and (.Values.largeCluster).enabled $parts.self }}
+{{- if $parts.watchesAgents }}
 {{- include "divvy.role" (list . (print $name ":agents") .Release.Namespace (include "divvy.podRules" .)) }}
 {{- end }}
 

@@ -31,6 +31,10 @@ spec:
   {{- else if not (or $parts.daemonSet $parts.autoscaled) }}
   replicas: {{ int .Values.controller.replicas }}
   {{- end }}
+  {{- if $parts.agent }}
+  # After a change of the layout, the shared pods need this long to join. Some hosts must still be members.
+  minReadySeconds: 30
+  {{- end }}
   {{- if eq $type "daemonset" }}
   # The old and the new pod of a host cannot share its storage.
   updateStrategy:

@@ -79,7 +79,22 @@ func (c *comparison) run(ctx context.Context, o compare.Options) (err error) {
 	c.section.Jobs = summariseJobs(entries)
 	c.listOtherJobs(ctx)
 	c.addNotes()
+	c.section.UndecidedLogs = listUndecidedLogs(entries)
 	return cmp.Or(readErr, ctx.Err(), checkEvidence(entries))
+}
+
+// listUndecidedLogs returns the logs of which only the receiver has lines, all in one burst within the period.
+// That is expected only of pods, which may end before the trial finds them.
+func listUndecidedLogs(entries []*entry) (streams []string) {
+	isEvidence := func(e *entry) bool { return e.side == ours || e.isDecided || !isUnpaired(e) }
+	for _, source := range groupBySource(entries) {
+		isPod := slices.ContainsFunc(slices.Collect(maps.Keys(source[0].Labels.Map())), podLabel.MatchString)
+		isInner := slices.ContainsFunc(source, func(e *entry) bool { return e.isInner })
+		if isInner && !isPod && !slices.ContainsFunc(source, isEvidence) {
+			streams = append(streams, source[0].Labels.String())
+		}
+	}
+	return streams
 }
 
 // listTenants returns at least one tenant.

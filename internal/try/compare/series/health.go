@@ -35,6 +35,19 @@ func (f *fetcher) fetchHealth(ctx context.Context, scope selector.Selector, ours
 	return nil
 }
 
+// failsOnlyInTrial reports whether two series are the health of a target that only the present collector can
+// scrape. Unlike other values, it needs no constant series, which an overloaded machine does not give.
+func (j *judgement) failsOnlyInTrial(ours, theirs *summary) bool {
+	if ours.name() != "up" || theirs.zeros == theirs.count {
+		return false
+	}
+
+	hasNeverWorked := ours.zeros == ours.count && j.down[ours.instance()]
+	failsMostly := ours.zeros > 1 && 2*ours.zeros >= ours.count
+	worksThroughout := theirs.zeros == 0 && theirs.last >= ours.last-ours.step()
+	return (hasNeverWorked && theirs.value == 1) || (failsMostly && worksThroughout)
+}
+
 // countTargets adds the targets of a job to a section. compared has the series that sampling has left.
 func countTargets(section *compare.Section, compared []*summary, isSampled bool) {
 	_, others := partition(compared, isHealth)

@@ -22,6 +22,7 @@ const (
 type judgement struct {
 	job        compare.Job
 	collectors map[string]bool // the instances that are divvy itself
+	down       map[string]bool // those that are down at the end of the trial
 	embedded   map[string]bool // those that are its exporters
 
 	additional, missing []*summary // unless they have a near match
@@ -40,6 +41,13 @@ func judge(ours, theirs []*summary, common labels.Labels, trial period, targets 
 		embedded:        listEmbedded(ours, targets),
 		absentInstances: map[string]bool{},
 		oneSidedTargets: map[string]bool{},
+	}
+
+	j.down = map[string]bool{}
+	for _, t := range targets {
+		if t.IsDown {
+			j.down[t.Labels.Get(instanceLabel)] = true
+		}
 	}
 
 	ourInstances, theirInstances := collectValues(ours, instanceLabel), collectValues(theirs, instanceLabel)
@@ -86,6 +94,12 @@ func (j *judgement) compareValues(ours, theirs *summary) {
 	isComparable := !j.collectors[ours.instance()] && !dependsOnProcess(ours, j.embedded[ours.instance()])
 	isStuckOnOneSide := isStuck(ours, theirs) || isStuck(theirs, ours)
 	hasOtherValue := isComparable && (isStuckOnOneSide || haveDifferentConstants(ours, theirs))
+	if j.failsOnlyInTrial(ours, theirs) {
+		j.job.Changed++
+		const format = "%s: %d of %d scrapes fail in divvy, and %d of %d at the receiver"
+		j.record(compare.Difference{Kind: compare.Value, Name: "up"}, ours, fmt.Sprintf(format, ours, ours.zeros, ours.count, theirs.zeros, theirs.count))
+		return
+	}
 	if !hasOtherType && !hasOtherValue {
 		j.job.Equal++
 		return

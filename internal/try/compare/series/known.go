@@ -57,11 +57,15 @@ func listEmbedded(ours []*summary, targets []compare.Target) map[string]bool {
 		values[instance] = values[instance] || t.IsEmbedded
 	}
 
+	hasEmbedded := slices.ContainsFunc(targets, func(t compare.Target) bool { return t.IsEmbedded })
 	embedded := map[string]bool{}
 	for _, s := range ours {
 		job := s.labels.Get(jobLabel)
 		isEmbedded, isKnown := exact[[2]string{job, s.instance()}]
-		embedded[s.instance()] = isEmbedded || (!isKnown && (values[job] || values[s.instance()]))
+		isExporter := hasEmbedded && strings.HasSuffix(s.name(), "_exporter_build_info")
+		if isEmbedded || (!isKnown && (values[job] || values[s.instance()] || isExporter)) {
+			embedded[s.instance()] = true
+		}
 	}
 	return embedded
 }

@@ -286,6 +286,23 @@ func TestOnlyLossesOfEmbeddedExportersFail(t *testing.T) {
 	f(compare.Target{Labels: parseLabels("job=j"), IsLeftOut: true}, "up", "up a", "", compare.Inconclusive)
 }
 
+func TestATargetThatFailsOnlyInTheTrialDiffers(t *testing.T) {
+	f := func(want string, health ...float64) {
+		t.Helper()
+		w := newWorld(t, "")
+		w.targets = []compare.Target{{Labels: parseLabels("job=j"), IsDown: health[len(health)-1] == 0}}
+		w.scrape("", "up")
+		for i, v := range health {
+			w.record(parseLabels("up"), 60*i, v)
+		}
+		w.check(want)
+	}
+
+	f("1 value up", 0)
+	f("1 value up", 0, 0, 1)
+	f("", 1, 1, 0)
+}
+
 func TestAnAbsentNaNIsUndecided(t *testing.T) {
 	w := newWorld(t, "")
 	w.scrape("up", "up")

@@ -15,6 +15,7 @@ type summary struct {
 	count       int
 	value       float64 // the latest
 	changes     int     // of the value
+	zeros       int     // samples with the value 0
 	isHistogram bool
 	isNoisy     bool // the value changed repeatedly before the trial
 }
@@ -30,6 +31,10 @@ func (s *summary) add(t int64, v float64, isHistogram bool) {
 		if !isSameValue(v, s.value) {
 			s.changes++
 		}
+	}
+
+	if v == 0 {
+		s.zeros++
 	}
 
 	s.count++
