@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -84,13 +85,13 @@ func (c *comparison) run(ctx context.Context, o compare.Options) (err error) {
 }
 
 // listUndecidedLogs returns the logs of which only the receiver has lines, all in one burst within the period.
-// That is expected only of pods, which may end before the trial finds them.
+// That is expected only of a file that has ended before the trial could find it.
 func listUndecidedLogs(entries []*entry) (streams []string) {
 	isEvidence := func(e *entry) bool { return e.side == ours || e.isDecided || !isUnpaired(e) }
 	for _, source := range groupBySource(entries) {
-		isPod := slices.ContainsFunc(slices.Collect(maps.Keys(source[0].Labels.Map())), podLabel.MatchString)
+		_, err := os.Stat(source[0].Labels.Get("filename"))
 		isInner := slices.ContainsFunc(source, func(e *entry) bool { return e.isInner })
-		if isInner && !isPod && !slices.ContainsFunc(source, isEvidence) {
+		if isInner && err == nil && !slices.ContainsFunc(source, isEvidence) {
 			streams = append(streams, source[0].Labels.String())
 		}
 	}
