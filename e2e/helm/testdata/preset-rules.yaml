@@ -16,13 +16,15 @@ tests:
   - name: the targets of other parts are dropped
     component: discovery.relabel.annotated_services
     input: |
-      {__address__="10.0.0.1:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @service_label_app_kubernetes_io_name="kube-state-metrics"}
-      {__address__="10.0.0.2:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @pod_label_app_kubernetes_io_name="prometheus-node-exporter"}
+      {__address__="10.0.0.1:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @service_label_app_kubernetes_io_name="kube-state-metrics", @pod_name="a"}
+      {__address__="10.0.0.2:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @pod_label_app_kubernetes_io_name="prometheus-node-exporter", @pod_name="a"}
       {__address__="10.0.0.3:53", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="9153", @namespace="kube-system", @service_label_k8s_app="kube-dns"}
       {__address__="10.0.0.4:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @namespace="kube-system", @pod_label_component="etcd"}
       {__address__="10.0.0.5:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @namespace="shop", @pod_label_component="etcd"}
+      {__address__="10.0.0.6:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @service_label_app_kubernetes_io_name="node-exporter"}
     output: |
       {__address__="10.0.0.5:80", namespace="shop"}
+      {__address__="10.0.0.6:80"}
 
   - name: minimal keeps the metrics of standard queries, of the mixin and of addToMinimal
     component: prometheus.relabel.minimal

@@ -302,3 +302,14 @@ func TestShardBeyondMemoryBudgetFailsAsWhole(t *testing.T) {
 		e.expect("pods/shop", `pod="web"`)
 	})
 }
+
+func TestRepeatedLabelsOfAnObjectGiveOneSeries(t *testing.T) {
+	r := buildResources(Settings{MetricAllowlist: []string{"kube_node_spec_taint"}})["nodes"]
+	node := &corev1.Node{Spec: corev1.NodeSpec{Taints: []corev1.Taint{{Key: "a"}, {Key: "b"}, {Key: "a"}}}}
+
+	var text strings.Builder
+	page := Page{r.headers, []*entry{{block: r.encodeSeries(node, nil)}}}
+	if err := page.WriteText(&text); err != nil || strings.Count(text.String(), "{node=") != 2 {
+		t.Errorf("%v:\n%s", err, &text)
+	}
+}
