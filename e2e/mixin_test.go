@@ -71,6 +71,10 @@ discovery.http "fleet" {
 			t.Fatalf("metrics of %s: %v", name, err)
 		}
 	}
+
+	// The chart's scrape of the agents adds this series.
+	check(t, collectSeries(exposed, "up{divvy_role=\"agent\"} 1\n"))
+
 	missing, err := mixin.Missing(exposed)
 	if err != nil {
 		t.Fatal(err)

@@ -29,10 +29,31 @@ func (r *Reporter) Why(ctx context.Context, q trail.Query) (trail.Report, error)
 	polled := pollAll(ctx, r.poller, req, func() trail.Report { return r.followHere(ctx, q) })
 
 	all := trail.Merge(polled.values())
+	for i, t := range all.Trails {
+		if t.Awaited != "" {
+			all.Trails[i] = addAwaitedError(t, r.Fleet(ctx).Nodes)
+		}
+	}
+
 	for _, s := range polled.silent {
 		all.Notes = append(all.Notes, fmt.Sprintf("The targets and logs of node %s are not examined: %s.", s.Name, s.Reason))
 	}
 	return all, nil
+}
+
+// addAwaitedError ends a trail with the error of another node. A node that waits sends nothing, and so has none.
+func addAwaitedError(t trail.Trail, nodes []Node) trail.Trail {
+	step := t.Steps[len(t.Steps)-1]
+	for i := range nodes {
+		for _, e := range nodes[i].Queues {
+			if e.Component == step.Component && e.URL == t.Awaited && e.Err != "" {
+				step.Text = fmt.Sprintf("the requests of node %s fail: %s", nodes[i].Name, e.Err)
+				t.Steps = append(t.Steps, step)
+				return t
+			}
+		}
+	}
+	return t
 }
 
 func (r *Reporter) followHere(ctx context.Context, q trail.Query) trail.Report {

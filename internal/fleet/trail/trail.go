@@ -98,6 +98,7 @@ type Trail struct {
 	Steps    []Step   `json:"steps"`
 	Evidence Evidence `json:"evidence"`
 	Variant  string   `json:"variant,omitempty"` // tells apart trails that end at the same place, such as by their tenant
+	Awaited  string   `json:"awaited,omitempty"` // the URL of an endpoint to which other nodes must deliver first
 }
 
 // A Report is the response of /api/v0/fleet/why, or one node's part of it.

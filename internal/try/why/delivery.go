@@ -93,6 +93,9 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	if outcome == trail.Waiting { // one node may have the error, while the others wait for it
 		i.Variant += condition.FindReason(text)
 	}
+	if outcome == trail.Waiting && endpoints[n].WaitsFor != "" {
+		i.Awaited = endpoints[n].URL
+	}
 	if outcome == trail.Unknown && i.Outcome != trail.Sent { // an earlier step knows more
 		outcome = i.Outcome
 	}
@@ -149,10 +152,10 @@ func judgeQueue(e status.Endpoint, tenant string) (trail.Outcome, string) {
 	case len(e.WaitingTenants) > 0 && isMainCurrent && e.WaitingTenants[""] == "": // only other tenants fail
 	case e.Refused:
 		return trail.Rejected, "rejected: " + cmp.Or(findTenantError(e, tenant), e.Err)
-	case isBehind && e.WaitsFor != "":
-		return trail.Waiting, "waiting for the older data of node " + e.WaitsFor
 	case e.Err != "":
 		return trail.Waiting, "waiting, because requests fail: " + e.Err
+	case isBehind && e.WaitsFor != "":
+		return trail.Waiting, "waiting for the older data of node " + e.WaitsFor
 	case isBehind:
 		return trail.Waiting, fmt.Sprintf("waiting: the queue is %s behind", e.Delay().Round(time.Second))
 	}
