@@ -84,6 +84,7 @@ type Evidence int
 // The degrees of evidence.
 const (
 	NoMatch      Evidence = iota // nothing resembles the item
+	AnySource                    // a target has none of its labels, and so contradicts none
 	SimilarInput                 // a target or pattern resembles its source, and is not collected
 	SameSource                   // a target has its labels
 	SameItem
@@ -120,7 +121,7 @@ func (r *Report) Add(t Trail) {
 
 	same := &r.Trails[i]
 	same.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(same.Nodes, t.Nodes))))
-	if t.Evidence >= SameSource { // all nodes discover the same
+	if t.Evidence >= SameSource || t.Evidence == AnySource { // all nodes discover the same
 		same.Count += t.Count
 	}
 }
@@ -152,7 +153,8 @@ func Merge(parts []Report) (all Report) {
 	}
 
 	for _, t := range trails {
-		if t.Evidence == best || (t.Evidence == SameSource && t.Job != "" && hasItem[t.Job]) {
+		isOfSource := t.Evidence == SameSource || t.Evidence == AnySource
+		if t.Evidence == best || (isOfSource && t.Job != "" && hasItem[t.Job]) {
 			all.Add(t)
 		}
 	}

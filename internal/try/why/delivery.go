@@ -69,6 +69,10 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	case i.Outcome != trail.Sent:
 	case i.isUncertain:
 		i.Outcome = trail.Unknown
+	case i.isGuess && !s.wanted.Matches(i.labels):
+		i.Evidence = trail.AnySource
+		s.end(trail.NotExposed, i.with(at, "it never gets the labels of the query"))
+		return
 	case !s.wanted.Matches(i.labels):
 		i.Outcome = trail.Renamed
 		i = i.with(at, "the query does not match these labels")

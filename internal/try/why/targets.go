@@ -136,6 +136,9 @@ func (s *search) readPage(ctx context.Context, t status.Target) page {
 func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	i := newItem(t.Labels, trail.SameSource).with(trail.Step{Stage: trail.Discovery}, "found %s %s", t.URL, t.Labels)
 	at := s.at(trail.Source, t.Component)
+	if s.lacksLabels(t.Labels) {
+		i.Evidence = trail.AnySource
+	}
 
 	switch name := s.findValue(model.MetricNameLabel); {
 	case t.Health == status.Down:
@@ -164,6 +167,7 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	for _, lset := range p.series {
 		series := i.with(at, "the target is up, and has %s", lset.Get(model.MetricNameLabel))
 		series.labels = lset
+		series.isGuess = s.lacksLabels(lset)
 
 		series, isKept := s.applyRules(series, p.rules, func(n int) (trail.Step, string) {
 			return trail.Step{Stage: trail.Processing, Component: t.Component}, fmt.Sprintf("metricRelabelings %d of %s", n+1, t.Job)

@@ -70,7 +70,9 @@ func Follow(ctx context.Context, n Node, q trail.Query) trail.Report {
 		s.followTargets(ctx)
 		s.notePushed()
 	}
-	if s.report.Matching == 0 {
+
+	hasSource := slices.ContainsFunc(s.report.Trails, func(t trail.Trail) bool { return t.Evidence != trail.AnySource })
+	if s.report.Matching == 0 || !hasSource {
 		s.searchDiscovery()
 	}
 	return s.report
@@ -94,6 +96,7 @@ type item struct {
 
 	labels      labels.Labels
 	line        string
+	isGuess     bool   // it lacks the labels of the query, unless a later step adds them
 	isUncertain bool   // a component may have changed the labels, so later rules are not tried
 	loss        string // why the scrapes of its job lose samples
 }
@@ -124,6 +127,13 @@ func (s *search) end(outcome trail.Outcome, i item) {
 // mayMatch reports whether no label contradicts the selector. The others may be added later.
 func (s *search) mayMatch(lset labels.Labels) bool {
 	return !slices.ContainsFunc(s.wanted, func(m *labels.Matcher) bool { return lset.Has(m.Name) && !m.Matches(lset.Get(m.Name)) })
+}
+
+// lacksLabels reports whether the selector requires labels besides the name, and lset has none of them.
+func (s *search) lacksLabels(lset labels.Labels) bool {
+	isOptional := func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel || m.Matches("") }
+	required := slices.DeleteFunc(slices.Clone(s.wanted), isOptional)
+	return len(required) > 0 && !slices.ContainsFunc(required, func(m *labels.Matcher) bool { return lset.Has(m.Name) })
 }
 
 // findValue returns the value that the selector requires of a label, or "".
