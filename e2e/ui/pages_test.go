@@ -30,6 +30,7 @@ var routes = []route{
 	{"targets-search", "/targets?q=shop%3Ds6", "dropped by rule 1"},
 	{"volume", "/volume", "Labels with most values"},
 	{"volume-rules", "/volume?rules=true", "Aggregation rules for the largest metrics"},
+	{"why", "/why?q=up", "sent without a known error"},
 	{"manual", "/docs/reference/prometheus.scrape", "series_limit"},
 	{"manual-search", "/docs/?q=series_limit", "prometheus.scrape › Arguments"},
 	{"lost", "/nowhere", "There is no page"},

@@ -118,7 +118,7 @@ func TestPicturesOfTheManualShowAWorkingCluster(t *testing.T) {
 	replicas["checkout-2"].Close()
 	p.openURL(n.url("/targets?" + url.Values{"q": {"job=checkout"}}.Encode()))
 	p.awaitText("connection refused")
-	p.awaitText("1 of 120 targets down")
+	p.awaitText("1 of 4 targets down in job checkout")
 	p.savePicture("targets", "#targets-table")
 }
 

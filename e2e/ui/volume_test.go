@@ -34,7 +34,7 @@ func TestTargetsAreGroupedAndVolumeIsSteady(t *testing.T) {
 	p.awaitText("instance (102)")
 	p.saveScreenshot("volume-steady")
 
-	p.waitUntil("the strip counts the target", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
+	p.waitUntil("the strip counts the target", `document.querySelector("#strip").innerText.includes("1 of 69 targets down in job tills")`)
 	p.runActions(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
 	p.waitUntil("only the failing target is listed", `document.querySelectorAll("tbody tr").length === 1`)
 	p.awaitText("shop-0113")
