@@ -106,7 +106,8 @@ func TestAlertsAreComplete(t *testing.T) {
 			t.Errorf("%s lacks a summary or description", a.Alert)
 		}
 		host := "localhost:12345"
-		if strings.Contains(a.Annotations["summary"]+a.Annotations["description"], "$labels.instance") {
+		isDown := strings.HasPrefix(a.Expr, "up{") // such a node cannot serve its runbook
+		if !isDown && strings.Contains(a.Annotations["summary"]+a.Annotations["description"], "$labels.instance") {
 			host = `{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}`
 		}
 		if a.Annotations["runbook_url"] != "http://"+host+"/docs/runbooks#"+strings.ToLower(a.Alert) {
