@@ -86,7 +86,7 @@ var harmfulChanges = []gateChange{
 	{"drop all lines of one pipeline", `lost +loki.process.app`, []string{`"trace"`, `"trace|"`}},
 	{"cut off one pipeline", `lost +loki.source.file.app`, []string{"[loki.process.app.receiver]", "[]"}},
 	{"a wrong receiver", `delayed +prometheus.remote_write.out`, []string{"24418/samples", "24419/samples"}},
-	{"reject the good sender", `warning +otelcol.receiver.otlp.in`, []string{"right-token", "other-token"}},
+	{"reject the good sender", `lost +otelcol.receiver.otlp.in`, []string{"right-token", "other-token"}},
 	{"remove a source", `loki.source.file.audit: it was removed`, []string{`loki.source.file "audit" { targets = [{__path__ = sys.env("LOGS") + "/audit.log"}]; forward_to = [loki.write.out.receiver] }`, ""}},
 }
 
