@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/components/otelcol"
 	"github.com/divvy-collector/divvy/components/pyroscope"
-	"github.com/divvy-collector/divvy/internal/components/discovery"
+	"github.com/divvy-collector/divvy/internal/components/discovery/platforms"
 	"github.com/divvy-collector/divvy/internal/components/faro"
 	"github.com/divvy-collector/divvy/internal/components/local"
 	"github.com/divvy-collector/divvy/internal/components/prometheus"
@@ -20,7 +20,7 @@ import (
 
 // All returns every component type, sorted by name.
 func All() []component.Kind {
-	return slices.Concat(discovery.Kinds(), []component.Kind{
+	return slices.Concat(platforms.Kinds(), []component.Kind{
 		faro.Receiver(),
 		local.File(),
 		local.FileMatch(),

@@ -3,8 +3,8 @@
 package components
 
 import (
-	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/internal/components/discovery"
+	"github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/components/prometheus"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -18,11 +18,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
-	"github.com/divvy-collector/divvy/fleet/lookup"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
 )
 
 // ClusterConfig holds the cluster settings of this node. The zero value is a single-node cluster.

@@ -3,9 +3,10 @@
 package main
 
 import (
-	"github.com/divvy-collector/divvy/fleet/lookup"
 	kubelookup "github.com/divvy-collector/divvy/fleet/lookup/kube"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup/clouds"
 	"github.com/divvy-collector/divvy/internal/kube/endpoints"
 	"github.com/divvy-collector/divvy/internal/kube/topology"
 	"github.com/divvy-collector/divvy/kube"
@@ -50,7 +51,9 @@ func (inv *inventory) findKubernetes() (api kube.Config, ok bool) {
 
 // peerProviders returns the providers of --cluster.discover-peers that package lookup lacks.
 func peerProviders() map[string]lookup.Provider {
-	return map[string]lookup.Provider{kubelookup.Name: kubelookup.Provider()}
+	providers := clouds.Providers()
+	providers[kubelookup.Name] = kubelookup.Provider()
+	return providers
 }
 
 // useEndpoints lets a lookup in a pod correct the DNS with the endpoints of Services.

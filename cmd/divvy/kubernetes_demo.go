@@ -6,8 +6,8 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/divvy-collector/divvy/fleet/lookup"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
 )
 
 // A zoneWatcher of the demo build, which has no client for Kubernetes, knows only the flags.

@@ -14,11 +14,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/divvy-collector/divvy/exporters/azure"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Azure returns the component type prometheus.exporter.azure.
-func Azure() component.Kind { return newKind("azure", openAzure) }
+func Azure() component.Kind { return exporting.NewKind("azure", openAzure) }
 
 // The fields must stay in Alloy's order, because the instance label is a hash of their YAML.
 type azureArguments struct {
@@ -109,7 +110,7 @@ func parseISODuration(text string) (time.Duration, error) {
 	return d + clockDuration, err
 }
 
-func openAzure(env component.Env, a azureArguments) (*source, error) {
+func openAzure(env component.Env, a azureArguments) (*exporting.Source, error) {
 	text, err := yaml.Marshal(a)
 	if err != nil {
 		return nil, err
@@ -141,5 +142,5 @@ func openAzure(env component.Env, a azureArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &source{instance: fmt.Sprintf("%x", md5.Sum(text)), metrics: newFetchHandler(client.Ask)}, nil
+	return &exporting.Source{Instance: fmt.Sprintf("%x", md5.Sum(text)), Metrics: newFetchHandler(client.Ask)}, nil
 }

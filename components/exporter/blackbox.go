@@ -17,12 +17,15 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Blackbox returns the component type prometheus.exporter.blackbox.
-func Blackbox() component.Kind { return newKind("blackbox", openBlackbox, trait.NamesInstance) }
+func Blackbox() component.Kind {
+	return exporting.NewKind("blackbox", openBlackbox, trait.NamesInstance)
+}
 
 type blackboxArguments struct {
 	// The modules, in blackbox_exporter's format. The file is read when the arguments change.
@@ -58,13 +61,13 @@ func (a *blackboxArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *blackboxArguments) buildTargets() ([]target, error) {
-	list, err := parseTargets(a.Targets, "module")
+func (a *blackboxArguments) buildTargets() ([]exporting.Target, error) {
+	list, err := exporting.ParseTargets(a.Targets, "module")
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
 		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
-		list = append(list, target{name: b.Name, labels: b.Labels, params: map[string]string{"target": b.Address, "module": b.Module}})
+		list = append(list, exporting.Target{Name: b.Name, Labels: b.Labels, Params: map[string]string{"target": b.Address, "module": b.Module}})
 	}
 	return list, err
 }
@@ -80,7 +83,7 @@ func parseBlackboxModules(text string) (*config.Config, error) {
 	return c, nil
 }
 
-func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
+func openBlackbox(env component.Env, a blackboxArguments) (*exporting.Source, error) {
 	text := a.Config.Value
 	if a.ConfigFile != "" {
 		b, err := os.ReadFile(a.ConfigFile)
@@ -99,8 +102,8 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 		return nil, err
 	}
 	for _, t := range targets {
-		if name := t.params["module"]; name != "" && modules.Modules[name].Prober == "" {
-			env.Log.Warn("there is no such module: the target cannot be probed", "module", name, "target", t.name)
+		if name := t.Params["module"]; name != "" && modules.Modules[name].Prober == "" {
+			env.Log.Warn("there is no such module: the target cannot be probed", "module", name, "target", t.Name)
 		}
 	}
 
@@ -115,5 +118,5 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 	usesCredentials := func(q url.Values) bool {
 		return hasBlackboxCredentials(modules.Modules[cmp.Or(q.Get("module"), "http_2xx")])
 	}
-	return &source{instance: env.ID, targets: targets, metrics: guardCredentials(probe, targets, usesCredentials)}, nil
+	return &exporting.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(probe, targets, usesCredentials)}, nil
 }

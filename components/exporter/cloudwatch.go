@@ -11,12 +11,13 @@ import (
 	"github.com/grafana/alloy/syntax"
 
 	"github.com/divvy-collector/divvy/exporters/cloudwatch"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Cloudwatch returns the component type prometheus.exporter.cloudwatch.
 func Cloudwatch() component.Kind {
-	k := newKind("cloudwatch", openCloudwatch)
+	k := exporting.NewKind("cloudwatch", openCloudwatch)
 	k.IsMissing = cloudwatch.ErrMissing != nil
 	return k
 }
@@ -159,7 +160,7 @@ func defaultToTrue(b *bool) *bool {
 	return b
 }
 
-func openCloudwatch(env component.Env, a cloudwatchArguments) (*source, error) {
+func openCloudwatch(env component.Env, a cloudwatchArguments) (*exporting.Source, error) {
 	text, err := syntax.Marshal(a.normalise())
 	if err != nil {
 		return nil, err
@@ -169,14 +170,14 @@ func openCloudwatch(env component.Env, a cloudwatchArguments) (*source, error) {
 		return nil, err
 	}
 
-	s := &source{instance: fmt.Sprintf("%x", md5.Sum(text))}
+	s := &exporting.Source{Instance: fmt.Sprintf("%x", md5.Sum(text))}
 	fetchResult := client.Ask
 	if a.Decoupled.Enabled {
 		p := &poller{fetch: client.Ask}
 		fetchResult = p.getLatest
-		s.run = func(ctx context.Context) { p.run(ctx, a.Decoupled.Interval, env.Log) }
+		s.Run = func(ctx context.Context) { p.run(ctx, a.Decoupled.Interval, env.Log) }
 	}
 
-	s.metrics = newFetchHandler(fetchResult)
+	s.Metrics = newFetchHandler(fetchResult)
 	return s, nil
 }

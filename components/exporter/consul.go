@@ -10,11 +10,12 @@ import (
 	"github.com/prometheus/consul_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/internal/clients/consulguard"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Consul returns the component type prometheus.exporter.consul.
-func Consul() component.Kind { return newKind("consul", openConsul) }
+func Consul() component.Kind { return exporting.NewKind("consul", openConsul) }
 
 type consulArguments struct {
 	Server   string        `alloy:"server,attr,optional"`
@@ -67,7 +68,7 @@ func (a consulArguments) FindDefects() []component.Defect {
 		component.ListDefect(checkKeyPair(a.CertFile, a.KeyFile), "cert_file")...)
 }
 
-func openConsul(env component.Env, a consulArguments) (*source, error) {
+func openConsul(env component.Env, a consulArguments) (*exporting.Source, error) {
 	host, err := parseURLHost("server", a.serverURL())
 	if err != nil {
 		return nil, err
@@ -89,5 +90,5 @@ func openConsul(env component.Env, a consulArguments) (*source, error) {
 	}
 
 	consulguard.Install(e)
-	return &source{instance: host, metrics: newMetricsHandler("consul_exporter", e)}, nil
+	return &exporting.Source{Instance: host, Metrics: exporting.NewMetricsHandler("consul_exporter", e)}, nil
 }

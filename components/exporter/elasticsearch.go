@@ -13,12 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Elasticsearch returns the component type prometheus.exporter.elasticsearch.
-func Elasticsearch() component.Kind { return newKind("elasticsearch", openElasticsearch) }
+func Elasticsearch() component.Kind { return exporting.NewKind("elasticsearch", openElasticsearch) }
 
 type elasticsearchArguments struct {
 	Address   string        `alloy:"address,attr,optional" check:"url"`
@@ -97,7 +98,7 @@ func (a *elasticsearchArguments) newClient() (*http.Client, error) {
 	return &http.Client{Timeout: a.Timeout, Transport: t}, nil
 }
 
-func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, error) {
+func openElasticsearch(env component.Env, a elasticsearchArguments) (*exporting.Source, error) {
 	host, err := parseURLHost("address", a.Address)
 	if err != nil {
 		return nil, err
@@ -113,8 +114,8 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 		return nil, err
 	}
 
-	handler := newLazyHandler()
-	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {
+	handler := exporting.NewLazyHandler()
+	return &exporting.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
 		defer client.CloseIdleConnections()
 
 		info := clusterinfo.New(env.Log, client, address, a.InfoInterval)
@@ -131,7 +132,7 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 		group := supervise.NewGroup(ctx)
 		group.Go(func() {
 			_ = info.Run(ctx) // blocks until the first response, for at most ten seconds
-			handler.setHandler(newGathererHandler(maskLabel(newRegistry("elasticsearch_exporter", list...), "url", a)))
+			handler.SetHandler(exporting.NewGathererHandler(maskLabel(exporting.NewRegistry("elasticsearch_exporter", list...), "url", a)))
 		})
 		fanout.forwardUpdates(ctx)
 		group.Wait()

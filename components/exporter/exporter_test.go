@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -40,11 +41,11 @@ func TestExporterExportsOneTarget(t *testing.T) {
 
 // The user's labels do not override the exporter's.
 func TestExporterExportsSeveralTargets(t *testing.T) {
-	e := startExporter(t, newKind("many", func(env component.Env, _ component.None) (*source, error) {
-		return &source{instance: env.ID, targets: []target{{
-			name:   "one",
-			labels: map[string]string{"job": "mine", "team": "a"},
-			params: map[string]string{"target": "x:1", "module": ""},
+	e := startExporter(t, exporting.NewKind("many", func(env component.Env, _ component.None) (*exporting.Source, error) {
+		return &exporting.Source{Instance: env.ID, Targets: []exporting.Target{{
+			Name:   "one",
+			Labels: map[string]string{"job": "mine", "team": "a"},
+			Params: map[string]string{"target": "x:1", "module": ""},
 		}}}, nil
 	}), ``)
 	got := e.targets[0]
@@ -72,15 +73,15 @@ func TestSourcesRunOneAfterTheOther(t *testing.T) {
 			events = append(events, fmt.Sprintf(format, a...))
 		}
 		release := make(chan struct{})
-		e := startExporter(t, newKind("test", func(_ component.Env, a numberedArguments) (*source, error) {
-			return &source{
-				metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		e := startExporter(t, exporting.NewKind("test", func(_ component.Env, a numberedArguments) (*exporting.Source, error) {
+			return &exporting.Source{
+				Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 					if a.N == 1 {
 						<-release
 					}
 					record("%d answers", a.N)
 				}),
-				run: func(ctx context.Context) {
+				Run: func(ctx context.Context) {
 					record("%d starts", a.N)
 					<-ctx.Done()
 					record("%d ends", a.N)
@@ -109,8 +110,8 @@ func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		release := make(chan struct{})
-		e := startExporter(t, newKind("test", func(component.Env, component.None) (*source, error) {
-			return &source{metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		e := startExporter(t, exporting.NewKind("test", func(component.Env, component.None) (*exporting.Source, error) {
+			return &exporting.Source{Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 				calls.Add(1)
 				<-release
 			})}, nil
@@ -120,8 +121,8 @@ func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 				t.Errorf("status %d", w.Code)
 			}
 		}
-		if calls.Load() != maxInFlightScrapes {
-			t.Errorf("%d goroutines hang; want %d", calls.Load(), maxInFlightScrapes)
+		if calls.Load() != exporting.MaxInFlightScrapes {
+			t.Errorf("%d goroutines hang; want %d", calls.Load(), exporting.MaxInFlightScrapes)
 		}
 		close(release)
 	})
@@ -132,10 +133,10 @@ func TestStopAbandonsHungSource(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			release := make(chan struct{})
 			defer close(release)
-			kind := newKind("test", func(component.Env, component.None) (*source, error) {
-				s := &source{metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
+			kind := exporting.NewKind("test", func(component.Env, component.None) (*exporting.Source, error) {
+				s := &exporting.Source{Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
 				if !hangsInScrape {
-					s.run = func(context.Context) { <-release }
+					s.Run = func(context.Context) { <-release }
 				}
 				return s, nil
 			})
@@ -158,8 +159,8 @@ func TestStopAbandonsHungSource(t *testing.T) {
 			defer cancel()
 			start := time.Now()
 			err = e.Run(ctx)
-			if took := time.Since(start) - runTime; err != nil || took != stopTimeout {
-				t.Errorf("%s: the stop took %v, with error %v; want %v", name, took, err, stopTimeout)
+			if took := time.Since(start) - runTime; err != nil || took != exporting.StopTimeout {
+				t.Errorf("%s: the stop took %v, with error %v; want %v", name, took, err, exporting.StopTimeout)
 			}
 		})
 	}
@@ -188,9 +189,9 @@ func TestUnixCountsProcessesByDefault(t *testing.T) {
 
 func TestReplacedSourcesAreFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var sources []weak.Pointer[source]
-		e := startExporter(t, newKind("test", func(component.Env, struct{}) (*source, error) {
-			s := &source{}
+		var sources []weak.Pointer[exporting.Source]
+		e := startExporter(t, exporting.NewKind("test", func(component.Env, struct{}) (*exporting.Source, error) {
+			s := &exporting.Source{}
 			sources = append(sources, weak.Make(s))
 			return s, nil
 		}), "")

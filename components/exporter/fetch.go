@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/lasting"
@@ -24,7 +25,7 @@ func newFetchHandler(fetchResult func(context.Context) (prometheus.Gatherer, err
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		newGathererHandler(g).ServeHTTP(w, r)
+		exporting.NewGathererHandler(g).ServeHTTP(w, r)
 	})
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/api/option"
+
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 )
 
 // A Cloud Monitoring time series becomes a metric with the same labels.
@@ -32,7 +34,7 @@ func TestGCPExportsProjectMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := httptest.NewRecorder()
-	newMetricsHandler("gcp_exporter", list...).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	exporting.NewMetricsHandler("gcp_exporter", list...).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if want := `stackdriver_gce_instance_compute_googleapis_com_instance_uptime{instance_name="a",project_id="p",unit=""} 7`; !strings.Contains(w.Body.String(), want) {
 		t.Errorf("no %s in\n%s", want, w.Body)
 	}

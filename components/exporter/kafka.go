@@ -18,12 +18,13 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Kafka returns the component type prometheus.exporter.kafka.
-func Kafka() component.Kind { return newKind("kafka", openKafka) }
+func Kafka() component.Kind { return exporting.NewKind("kafka", openKafka) }
 
 type kafkaArguments struct {
 	Brokers     []string `alloy:"kafka_uris,attr"`        // HOST:PORT
@@ -186,21 +187,21 @@ func (a *kafkaArguments) parseLabels() prometheus.Labels {
 	return out
 }
 
-func openKafka(env component.Env, a kafkaArguments) (*source, error) {
+func openKafka(env component.Env, a kafkaArguments) (*exporting.Source, error) {
 	instance := a.Instance
 	if len(a.Brokers) == 1 {
 		instance = a.Brokers[0]
 	}
 
-	handler := newLazyHandler()
-	return &source{instance: instance, metrics: handler, run: func(ctx context.Context) {
+	handler := exporting.NewLazyHandler()
+	return &exporting.Source{Instance: instance, Metrics: handler, Run: func(ctx context.Context) {
 		c := a.connect(ctx, env.Log)
 		if c == nil {
 			return
 		}
 		defer c.Close()
 
-		handler.setHandler(newMetricsHandler("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
+		handler.SetHandler(exporting.NewMetricsHandler("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
 		<-ctx.Done()
 	}}, nil
 }

@@ -1,6 +1,12 @@
+// Package exporter implements the prometheus.exporter components. They expose the metrics of this
+// machine, a database or another system as targets at an address that only this process can dial.
+// Package internal/components/exporting has the adapter that they share.
 package exporter
 
-import "github.com/divvy-collector/divvy/pipeline/component"
+import (
+	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
 
 // Kinds returns the component types of this package, in the order of the manual.
 func Kinds() []component.Kind {
@@ -33,3 +39,13 @@ func Kinds() []component.Kind {
 		Windows(),
 	}
 }
+
+// Exports are the scrape targets of an exporter.
+type Exports = exporting.Exports
+
+// Self returns the component type prometheus.exporter.self, which exposes divvy's own metrics.
+func Self() component.Kind { return exporting.Self() }
+
+// Unix returns the component type prometheus.exporter.unix, which exposes the host metrics of
+// node_exporter.
+func Unix() component.Kind { return exporting.Unix() }

@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/kube/objectstate"
 	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -115,7 +116,7 @@ func (k *kubeState) Run(ctx context.Context) error {
 }
 
 func (k *kubeState) buildTarget(shard objectstate.Shard) args.Target {
-	labels := buildCommonLabels(k.env, "kube_state", k.env.ID)
+	labels := exporting.BuildCommonLabels(k.env, "kube_state", k.env.ID)
 	labels["job"] = "kube-state-metrics" // the standard dashboards and alerts select it
 	labels["__param_shard"] = string(shard)
 	labels[objectstate.ShardLabel] = string(shard)
@@ -194,7 +195,7 @@ func (k *kubeState) Handler() http.Handler {
 
 func (k *kubeState) serveScrape(w http.ResponseWriter, r *http.Request) {
 	// The response precedes the scraper's own timeout, so that the target shows the cause.
-	ctx, cancel := context.WithTimeout(r.Context(), parseScrapeTimeout(r)*19/20)
+	ctx, cancel := context.WithTimeout(r.Context(), exporting.ParseScrapeTimeout(r)*19/20)
 	defer cancel()
 
 	page, err := k.exporter.ReadPage(ctx, objectstate.Shard(r.URL.Query().Get("shard")))

@@ -7,11 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/local/text"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // maskLabel returns g, with the secrets of the arguments masked in the label of that name. Other
@@ -35,11 +33,6 @@ func maskLabel(g prometheus.Gatherer, name string, arguments any) prometheus.Gat
 		}
 		return families, err
 	})
-}
-
-// hideCredentials masks the credentials in an address, for use as the instance label.
-func hideCredentials(address string) string {
-	return status.HideLabels(labels.FromStrings("instance", address)).Get("instance")
 }
 
 // quotedValue matches the part of the document that an error of the YAML decoder quotes.

@@ -6,11 +6,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 )
 
 func TestOnlyTheNamedLabelIsMasked(t *testing.T) {
 	gauge := prometheus.NewGauge(prometheus.GaugeOpts{Name: "a", Help: "A.", ConstLabels: prometheus.Labels{"db": "shop-1", "err": "AUTH shop-1 failed"}})
-	masked := maskLabel(newRegistry("", gauge), "err", redisArguments{Password: "shop-1"})
+	masked := maskLabel(exporting.NewRegistry("", gauge), "err", redisArguments{Password: "shop-1"})
 	want := "# HELP a A.\n# TYPE a gauge\n" + `a{db="shop-1",err="AUTH (redacted) failed"} 0` + "\n"
 	if err := testutil.GatherAndCompare(masked, strings.NewReader(want)); err != nil {
 		t.Error(err)
@@ -20,7 +22,7 @@ func TestOnlyTheNamedLabelIsMasked(t *testing.T) {
 func TestInstanceHasNoCredentials(t *testing.T) {
 	f := func(address, want string) {
 		t.Helper()
-		if got := hideCredentials(address); got != want {
+		if got := exporting.HideCredentials(address); got != want {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}

@@ -11,12 +11,13 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/exporters/mongodb"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // MongoDB returns the component type prometheus.exporter.mongodb.
 func MongoDB() component.Kind {
-	k := newKind("mongodb", openMongoDB)
+	k := exporting.NewKind("mongodb", openMongoDB)
 	k.IsMissing = mongodb.ErrMissing != nil
 	return k
 }
@@ -76,19 +77,19 @@ func (a *mongodbArguments) parseHosts() (string, error) {
 	return host, nil
 }
 
-func openMongoDB(env component.Env, a mongodbArguments) (*source, error) {
+func openMongoDB(env component.Env, a mongodbArguments) (*exporting.Source, error) {
 	host, err := a.parseHosts()
 	if err != nil {
 		return nil, err
 	}
 
 	enabled := map[string]bool{}
-	forEachField(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
+	exporting.ForEachField(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
 		name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 		enabled[name] = a.All || v.Bool()
 	})
 
-	return &source{instance: host, metrics: mongodb.New(mongodb.Settings{
+	return &exporting.Source{Instance: host, Metrics: mongodb.New(mongodb.Settings{
 		URI:           string(a.URI),
 		Direct:        a.Direct,
 		Discover:      a.Discover || a.All,

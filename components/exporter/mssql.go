@@ -12,12 +12,13 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 
 	"github.com/divvy-collector/divvy/exporters/queries"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // MSSQL returns the component type prometheus.exporter.mssql.
-func MSSQL() component.Kind { return newKind("mssql", openMSSQL) }
+func MSSQL() component.Kind { return exporting.NewKind("mssql", openMSSQL) }
 
 type mssqlArguments struct {
 	Connection alloytypes.Secret         `alloy:"connection_string,attr"`
@@ -72,7 +73,7 @@ func (a *mssqlArguments) parseQueries() (*queries.Set, error) {
 	return queries.Parse(mssqlQueries)
 }
 
-func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
+func openMSSQL(env component.Env, a mssqlArguments) (*exporting.Source, error) {
 	host, err := a.parseHost()
 	if err != nil {
 		return nil, err
@@ -86,15 +87,15 @@ func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
 		return nil, errors.New("connection_string has a parameter that is not valid for SQL Server")
 	}
 
-	handler := newLazyHandler()
-	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {
+	handler := exporting.NewLazyHandler()
+	return &exporting.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
 		db := sql.OpenDB(sqlguard.CatchLoginPanics(connector)) // connects at the first scrape
 		defer db.Close()
 		db.SetMaxIdleConns(a.MaxIdle)
 		db.SetMaxOpenConns(a.MaxOpen)
 		db.SetConnMaxLifetime(a.Lifetime)
 
-		handler.setHandler(newMetricsHandler("mssql", &queries.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
+		handler.SetHandler(exporting.NewMetricsHandler("mssql", &queries.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
 		<-ctx.Done()
 	}}, nil
 }

@@ -15,17 +15,18 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/exporters/mysql"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // MySQL returns the component type prometheus.exporter.mysql.
-func MySQL() component.Kind { return newKind("mysql", openMySQL) }
+func MySQL() component.Kind { return exporting.NewKind("mysql", openMySQL) }
 
 // mysqlArguments are the arguments of prometheus.exporter.mysql. A "flag" tag names the
 // corresponding flag of mysqld_exporter.
 type mysqlArguments struct {
-	Source     alloytypes.Secret `alloy:"data_source_name,attr,optional"`
-	Collectors collectorLists    `alloy:",squash"`
+	Source     alloytypes.Secret        `alloy:"data_source_name,attr,optional"`
+	Collectors exporting.CollectorLists `alloy:",squash"`
 
 	LockWaitTimeout int  `alloy:"lock_wait_timeout,attr,optional"` // in seconds
 	LimitLockWait   bool `alloy:"enable_lock_wait_timeout,attr,optional"`
@@ -104,18 +105,18 @@ func (a mysqlArguments) buildFlags(enabled []string) map[string][]string {
 	out := map[string][]string{}
 	for field, block := range reflect.ValueOf(a).Fields() {
 		if slices.Contains(enabled, field.Tag.Get("collector")) {
-			maps.Copy(out, extractFlags(block))
+			maps.Copy(out, exporting.ExtractFlags(block))
 		}
 	}
 	return out
 }
 
 // openMySQL opens a source. The data source name defaults to an environment variable.
-func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
+func openMySQL(env component.Env, a mysqlArguments) (*exporting.Source, error) {
 	const variable = "MYSQLD_EXPORTER_DATA_SOURCE_NAME"
 	s := mysql.Settings{
 		Source:         cmp.Or(string(a.Source), os.Getenv(variable)),
-		Collectors:     a.Collectors.listEnabled(mysqlOnByDefault),
+		Collectors:     a.Collectors.ListEnabled(mysqlOnByDefault),
 		SlowLogFilter:  a.LogSlowFilter,
 		WithoutSchemas: a.Statements.ExcludeSchemas,
 	}
@@ -137,10 +138,10 @@ func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
 		return nil, err
 	}
 
-	return &source{
-		instance: instance,
-		metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			newMetricsHandler("mysqld_exporter", e.Within(r.Context(), parseScrapeTimeout(r)*9/10)).ServeHTTP(w, r)
+	return &exporting.Source{
+		Instance: instance,
+		Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			exporting.NewMetricsHandler("mysqld_exporter", e.Within(r.Context(), exporting.ParseScrapeTimeout(r)*9/10)).ServeHTTP(w, r)
 		}),
 	}, nil
 }

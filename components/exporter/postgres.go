@@ -12,12 +12,15 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/exporters/postgres"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Postgres returns the component type prometheus.exporter.postgres.
-func Postgres() component.Kind { return newKind("postgres", openPostgres, trait.NamesSharedInstance) }
+func Postgres() component.Kind {
+	return exporting.NewKind("postgres", openPostgres, trait.NamesSharedInstance)
+}
 
 type postgresArguments struct {
 	// Sources are URLs or "key=value …". The collectors in Collectors query only the first source.
@@ -75,7 +78,7 @@ func (a *postgresArguments) Validate() error {
 }
 
 // openPostgres opens a source. The data source names default to an environment variable.
-func openPostgres(env component.Env, a postgresArguments) (*source, error) {
+func openPostgres(env component.Env, a postgresArguments) (*exporting.Source, error) {
 	s := postgres.Settings{
 		Collectors:      a.Collectors,
 		WithoutDefaults: a.DisableDefaults,
@@ -116,12 +119,12 @@ func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &source{
-		instance: instance,
-		metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			newMetricsHandler("postgres_exporter", e.Within(parseScrapeTimeout(r)*9/10)...).ServeHTTP(w, r)
+	return &exporting.Source{
+		Instance: instance,
+		Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			exporting.NewMetricsHandler("postgres_exporter", e.Within(exporting.ParseScrapeTimeout(r)*9/10)...).ServeHTTP(w, r)
 		}),
-		run: func(ctx context.Context) {
+		Run: func(ctx context.Context) {
 			<-ctx.Done()
 			e.Close()
 		},

@@ -6,11 +6,12 @@ import (
 	"github.com/ncabatoff/process-exporter/config"
 
 	"github.com/divvy-collector/divvy/exporters/process"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Process returns the component type prometheus.exporter.process.
-func Process() component.Kind { return newKind("process", openProcess) }
+func Process() component.Kind { return exporting.NewKind("process", openProcess) }
 
 type processArguments struct {
 	ProcFSPath        string           `alloy:"procfs_path,attr,optional"`
@@ -51,7 +52,7 @@ func (a *processArguments) buildMatcherRules() (list config.MatcherRules) {
 	return list
 }
 
-func openProcess(env component.Env, a processArguments) (*source, error) {
+func openProcess(env component.Env, a processArguments) (*exporting.Source, error) {
 	if len(a.Matchers) == 0 {
 		env.Log.Warn("there is no matcher block, so no process is reported")
 	}
@@ -69,9 +70,9 @@ func openProcess(env component.Env, a processArguments) (*source, error) {
 		return nil, err
 	}
 
-	return &source{
-		metrics: newMetricsHandler("process_exporter", c),
-		run: func(ctx context.Context) {
+	return &exporting.Source{
+		Metrics: exporting.NewMetricsHandler("process_exporter", c),
+		Run: func(ctx context.Context) {
 			c.Begin()
 			<-ctx.Done()
 		},

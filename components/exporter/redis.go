@@ -20,12 +20,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Redis returns the component type prometheus.exporter.redis.
-func Redis() component.Kind { return newKind("redis", openRedis) }
+func Redis() component.Kind { return exporting.NewKind("redis", openRedis) }
 
 type redisArguments struct {
 	Address           string        `alloy:"redis_addr,attr"`
@@ -170,7 +171,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 	return o, nil
 }
 
-func openRedis(env component.Env, a redisArguments) (*source, error) {
+func openRedis(env component.Env, a redisArguments) (*exporting.Source, error) {
 	options, err := a.loadOptions()
 	if err != nil {
 		return nil, err
@@ -199,11 +200,11 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 		name = ""
 	}
 	a.Password = alloytypes.Secret(options.Password) // may be from a file
-	g := maskLabel(newRegistry(name, collector), "err", a)
+	g := maskLabel(exporting.NewRegistry(name, collector), "err", a)
 
-	s := &source{instance: removeRedisCredentials(a.Address), metrics: newGathererHandler(g)}
+	s := &exporting.Source{Instance: removeRedisCredentials(a.Address), Metrics: exporting.NewGathererHandler(g)}
 	if a.ExporterMetrics {
-		s.metrics = countScrapes(g)
+		s.Metrics = countScrapes(g)
 	}
 	return s, nil
 }
@@ -224,7 +225,7 @@ func removeRedisCredentials(address string) string {
 // countScrapes serves the metrics of g and the number of scrapes.
 func countScrapes(g prometheus.Gatherer) http.Handler {
 	own := prometheus.NewRegistry()
-	return promhttp.InstrumentMetricHandler(own, newGathererHandler(prometheus.Gatherers{g, own}))
+	return promhttp.InstrumentMetricHandler(own, exporting.NewGathererHandler(prometheus.Gatherers{g, own}))
 }
 
 // A redisErrorCollector logs the error that redis_exporter reports in a label, and replaces it if it

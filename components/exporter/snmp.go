@@ -14,12 +14,13 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/exporters/snmp"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // SNMP returns the component type prometheus.exporter.snmp.
-func SNMP() component.Kind { return newKind("snmp", openSNMP, trait.NamesInstance) }
+func SNMP() component.Kind { return exporting.NewKind("snmp", openSNMP, trait.NamesInstance) }
 
 type snmpArguments struct {
 	// Modules and auths, in snmp_exporter's format; if neither field is set, the built-in ones
@@ -79,18 +80,18 @@ func (a *snmpArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *snmpArguments) buildTargets() ([]target, error) {
-	list, err := parseTargets(a.Targets, "module", "auth", "walk_params", "snmp_context")
+func (a *snmpArguments) buildTargets() ([]exporting.Target, error) {
+	list, err := exporting.ParseTargets(a.Targets, "module", "auth", "walk_params", "snmp_context")
 	for _, t := range list {
-		t.params["name"] = t.name
-		delete(t.labels, "target") // as in Alloy
+		t.Params["name"] = t.Name
+		delete(t.Labels, "target") // as in Alloy
 	}
 
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
 		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
-		list = append(list, target{name: b.Name, labels: b.Labels, params: map[string]string{
+		list = append(list, exporting.Target{Name: b.Name, Labels: b.Labels, Params: map[string]string{
 			"target":       b.Address,
 			"module":       b.Module,
 			"auth":         b.Auth,
@@ -125,7 +126,7 @@ func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	return custom, nil
 }
 
-func openSNMP(env component.Env, a snmpArguments) (*source, error) {
+func openSNMP(env component.Env, a snmpArguments) (*exporting.Source, error) {
 	targets, err := a.buildTargets()
 	if err != nil {
 		return nil, err
@@ -149,14 +150,14 @@ func openSNMP(env component.Env, a snmpArguments) (*source, error) {
 	}
 
 	for _, t := range targets {
-		if _, ok := e.Walks[t.params["walk_params"]]; !ok && t.params["walk_params"] != "" {
+		if _, ok := e.Walks[t.Params["walk_params"]]; !ok && t.Params["walk_params"] != "" {
 			env.Log.Warn("there is no such walk_param block: using the walk parameters of the target's module",
-				"walk_param", t.params["walk_params"], "target", t.name)
+				"walk_param", t.Params["walk_params"], "target", t.Name)
 		}
 	}
 
 	usesCredentials := func(q url.Values) bool {
 		return hasSNMPCredentials(e.Config.Auths[cmp.Or(q.Get("auth"), "public_v2")])
 	}
-	return &source{instance: env.ID, targets: targets, metrics: guardCredentials(e, targets, usesCredentials)}, nil
+	return &exporting.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(e, targets, usesCredentials)}, nil
 }

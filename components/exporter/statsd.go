@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/exporters/statsd"
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -136,7 +137,7 @@ func newStatsd(env component.Env, a statsdArguments) (component.Instance[statsdA
 	if err := e.Update(a); err != nil {
 		return nil, err
 	}
-	exportTargets(env, "statsd", env.ID, nil)
+	exporting.ExportTargets(env, "statsd", env.ID, nil)
 	return e, nil
 }
 
@@ -171,6 +172,6 @@ func (e *statsdExporter) Health() component.Health {
 // Handler serves /metrics.
 func (e *statsdExporter) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/metrics", newGathererHandler(prometheus.Gatherers{e.buildInfo, e.receiver}))
+	mux.Handle("/metrics", exporting.NewGathererHandler(prometheus.Gatherers{e.buildInfo, e.receiver}))
 	return mux
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
@@ -28,9 +29,9 @@ var notInUnix = []string{
 // Additional, newer metrics and labels are allowed.
 func TestUnixMatchesNodeExporter(t *testing.T) {
 	server, address := findProgram(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
-	var a unixArguments
+	var a exporting.UnixArguments
 	a.SetToDefault()
-	flags := a.buildSettings().Flags
+	flags := a.BuildSettings().Flags
 	// Debian's build excludes more file systems and interfaces than upstream.
 	startServer(t, exec.Command(server, "--web.listen-address="+address, "--no-collector.systemd", "--collector.netdev.device-exclude=",
 		"--collector.filesystem.mount-points-exclude="+flags["collector.filesystem.mount-points-exclude"][0],

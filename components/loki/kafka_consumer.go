@@ -1,5 +1,3 @@
-//go:build !demo
-
 package loki
 
 import (
@@ -15,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	core "github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/logs/kafka"
 	"github.com/divvy-collector/divvy/internal/logs/logbatch"
 	"github.com/divvy-collector/divvy/internal/logs/logsource"
@@ -39,7 +38,7 @@ func (a consumerArguments) validate() error {
 	if err != nil {
 		err = fmt.Errorf("assignor %w", err)
 	}
-	return errors.Join(err, checkLabels(a.Labels))
+	return errors.Join(err, core.CheckLabels(a.Labels))
 }
 
 // A subscription holds the arguments whose change needs a new client.

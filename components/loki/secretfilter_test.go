@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -18,10 +19,10 @@ import (
 // Secrets are redacted, and a changed rule file takes effect after a reload.
 func TestSecretFilter(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gitleaks.toml")
-	out := &recorder{}
+	out := &lokitest.Recorder{}
 	build := func(body string) (component.Running, Receiver, error) {
 		t.Helper()
-		a, ds := decodeBlock(t, SecretFilter(), "forward_to = [out]\n"+body, map[string]any{"out": Receiver{Sink: out}, "file": file})
+		a, ds := lokitest.DecodeBlock(t, SecretFilter(), "forward_to = [out]\n"+body, map[string]any{"out": Receiver{Sink: out}, "file": file})
 		if len(ds) > 0 {
 			t.Fatal(ds)
 		}
@@ -50,16 +51,16 @@ func TestSecretFilter(t *testing.T) {
 	if err := os.WriteFile(file, []byte("[[rules]]\nid = \"own\"\nregex = \"own_[0-9]{8}\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a, _ := decodeBlock(t, SecretFilter(), "forward_to = [out]\ngitleaks_config = file\nredact_with = \"<$SECRET_NAME>\"", map[string]any{"out": Receiver{Sink: out}, "file": file})
+	a, _ := lokitest.DecodeBlock(t, SecretFilter(), "forward_to = [out]\ngitleaks_config = file\nredact_with = \"<$SECRET_NAME>\"", map[string]any{"out": Receiver{Sink: out}, "file": file})
 	if err := c.Update(a); err != nil {
 		t.Fatal(err)
 	}
 	send(in, key+" own_12345678")
-	if want := []string{`{a="b"} AKIA... own_12345678`, `{a="b"} ` + key + " <own>"}; !slices.Equal(out.lines, want) {
-		t.Errorf("got %q; want %q", out.lines, want)
+	if want := []string{`{a="b"} AKIA... own_12345678`, `{a="b"} ` + key + " <own>"}; !slices.Equal(out.Lines, want) {
+		t.Errorf("got %q; want %q", out.Lines, want)
 	}
 	for body, want := range map[string]string{"rate = 2": "from 0 to 1", "redact_percent = 101": "from 1 to 100", `processing_timeout = "-1s"`: "negative"} {
-		if _, ds := decodeBlock(t, SecretFilter(), "forward_to = []\n"+body, nil); len(ds) != 1 || !strings.Contains(ds[0], want) {
+		if _, ds := lokitest.DecodeBlock(t, SecretFilter(), "forward_to = []\n"+body, nil); len(ds) != 1 || !strings.Contains(ds[0], want) {
 			t.Errorf("%s gives %q; want %q", body, ds, want)
 		}
 	}

@@ -1,5 +1,3 @@
-//go:build !demo
-
 package loki
 
 import (
@@ -16,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	core "github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -264,7 +263,7 @@ func (d *sourceDocker) Sources() []status.Source {
 			Name:  s.Name,
 			Open:  s.Running,
 			Lines: s.Lines,
-			Lag:   computeLag(s.Waiting),
+			Lag:   core.ComputeLag(s.Waiting),
 			Err:   s.Problem,
 		}
 		if s.Name == "" {
@@ -279,7 +278,7 @@ func (d *sourceDocker) Sources() []status.Source {
 }
 
 // Losses counts truncated and damaged lines.
-func (d *sourceDocker) Losses() []status.Loss { return collectLosses(d.source.Losses()) }
+func (d *sourceDocker) Losses() []status.Loss { return core.CollectLosses(d.source.Losses()) }
 
 // ListCounts implements component.Accountant.
-func (d *sourceDocker) ListCounts() []accounting.Entry { return convertLosses(d.Losses()) }
+func (d *sourceDocker) ListCounts() []accounting.Entry { return core.ConvertLosses(d.Losses()) }

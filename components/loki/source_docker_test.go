@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -81,10 +82,10 @@ func TestSourceDocker(t *testing.T) {
 	if got := <-lines; got != `{from="/web;stderr", job="docker"} hello` {
 		t.Errorf("got %s", got)
 	}
-	awaitForwarded(t, flow, 1)
+	lokitest.AwaitForwarded(t, flow, 1)
 	s := c.(*sourceDocker)
 	awaitDocker(t, s, component.Healthy, "following 1 of 1 containers")
-	waitFor(t, "the page shows the read offset", func() bool {
+	lokitest.WaitFor(t, "the page shows the read offset", func() bool {
 		info := s.DebugInfo().(dockerDebug).Targets[0]
 		return info.ID == "abc" && info.IsRunning && info.ReadOffset == "1970-01-01T00:00:00.000000001Z"
 	})

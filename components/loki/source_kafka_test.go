@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
+	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -35,14 +36,14 @@ func TestKafkaLogsInOverTLSAfterThePasswordIsCorrected(t *testing.T) {
 						tls_config { ca_pem = ca }
 					}
 				}`
-			sink := &textSink{}
+			sink := &lokitest.TextSink{}
 			vars := map[string]any{"broker": b.Address, "sink": Receiver{Sink: sink}, "mechanism": mechanism, "password": "wrong", "ca": string(cert.CertPEM)}
-			source := startComponent(t, SourceKafka(), body, vars)
-			waitFor(t, "unhealthy", func() bool { h, _ := source.Health(); return h.State == component.Unhealthy })
+			source := lokitest.StartComponent(t, SourceKafka(), body, vars)
+			lokitest.WaitFor(t, "unhealthy", func() bool { h, _ := source.Health(); return h.State == component.Unhealthy })
 			vars["password"] = "right"
-			source.update(body, vars)
-			waitFor(t, "the line", func() bool { return slices.Equal(sink.lines(), []string{`{job="k"} a line`}) })
-			source.awaitHealthy()
+			source.Update(body, vars)
+			lokitest.WaitFor(t, "the line", func() bool { return slices.Equal(sink.Lines(), []string{`{job="k"} a line`}) })
+			source.AwaitHealthy()
 		})
 	}
 }

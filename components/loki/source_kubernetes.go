@@ -1,5 +1,3 @@
-//go:build !demo
-
 package loki
 
 import (
@@ -18,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/alloyid"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	core "github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
@@ -305,10 +304,10 @@ func (p *podLogs) Sources() []status.Source {
 }
 
 // Losses counts possible gaps in container logs.
-func (p *podLogs) Losses() []status.Loss { return collectLosses(p.source.Losses()) }
+func (p *podLogs) Losses() []status.Loss { return core.CollectLosses(p.source.Losses()) }
 
 // ListCounts implements component.Accountant.
-func (p *podLogs) ListCounts() []accounting.Entry { return convertLosses(p.Losses()) }
+func (p *podLogs) ListCounts() []accounting.Entry { return core.ConvertLosses(p.Losses()) }
 
 // SharesTargets implements component.TargetSharer.
 func (a podsArguments) SharesTargets() bool { return a.Clustering.isEnabled() }

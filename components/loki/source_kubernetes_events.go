@@ -1,5 +1,3 @@
-//go:build !demo
-
 package loki
 
 import (
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	core "github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/kube"
@@ -183,7 +182,7 @@ func (e *sourceEvents) Sources() (list []status.Source) {
 			continue
 		}
 
-		source := status.Source{Name: "events", Open: s.Err == nil, Lines: s.Lines, Lag: computeLag(s.Waiting)}
+		source := status.Source{Name: "events", Open: s.Err == nil, Lines: s.Lines, Lag: core.ComputeLag(s.Waiting)}
 		if s.Namespace != "" {
 			source.Name += " of " + s.Namespace
 		}

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -38,7 +39,7 @@ func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 			InvolvedObject: corev1.ObjectReference{Namespace: "shop", Name: name}, Message: "m",
 		})
 	}
-	sink := &notifyingSink{appended: make(chan struct{}, 1)}
+	sink := &lokitest.NotifyingSink{Appended: make(chan struct{}, 1)}
 	decode := func(body string) eventsArguments {
 		a, err := decodeEventsArguments(t, "forward_to = [out]\nclient {\n api_server = url\n}\n"+body, map[string]any{
 			"out": Receiver{Sink: sink}, "url": api.Config().Host,
@@ -61,13 +62,13 @@ func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		select {
-		case <-sink.appended:
+		case <-sink.Appended:
 		case <-time.After(time.Minute):
 			t.Fatal("there are no lines")
 		}
-		sink.mu.Lock()
-		defer sink.mu.Unlock()
-		if got := sink.got[len(sink.got)-1]; got != want {
+		sink.Mu.Lock()
+		defer sink.Mu.Unlock()
+		if got := sink.Got[len(sink.Got)-1]; got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -83,7 +84,7 @@ func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	if h, _ := running.Health(); h.State != component.Healthy || h.Message != "reading events" {
 		t.Errorf("health is %+v", h)
 	}
-	awaitForwarded(t, flow, 2)
+	lokitest.AwaitForwarded(t, flow, 2)
 	api.Deny("events", 403)
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(10 * time.Millisecond) {
 		h, _ := running.Health()

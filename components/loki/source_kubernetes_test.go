@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -72,10 +73,10 @@ func TestSourceKubernetes(t *testing.T) {
 	if got := <-lines; got != `{app="web", instance="shop/web:app", job="x"} hello` {
 		t.Errorf("got %s", got)
 	}
-	awaitForwarded(t, flow, 1)
+	lokitest.AwaitForwarded(t, flow, 1)
 	pods := s.(*sourceKubernetes)
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
-	waitFor(t, "the page shows the time of the last line", func() bool {
+	lokitest.WaitFor(t, "the page shows the time of the last line", func() bool {
 		info := pods.DebugInfo().(podsDebug).Targets
 		return len(info) == 1 && info[0].Labels["app"] == "web" && !info[0].LastLineTime.IsZero()
 	})

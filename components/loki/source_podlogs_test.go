@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
 	"github.com/divvy-collector/divvy/kube/watch"
@@ -93,7 +94,7 @@ func TestSourcePodLogs(t *testing.T) {
 	if got, want := <-lines, `{container="app", instance="shop/web:app", job="shop/all"} hello`; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
-	awaitForwarded(t, flow, 1)
+	lokitest.AwaitForwarded(t, flow, 1)
 	pods := s.(*sourcePodLogs)
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
 	if err := s.Update(a); err != nil || !pods.Primed() {

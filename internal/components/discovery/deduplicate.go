@@ -21,8 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// describeDeduplicate returns the component type discovery.deduplicate.
-func describeDeduplicate() component.Kind {
+// Deduplicate returns the component type discovery.deduplicate.
+func Deduplicate() component.Kind {
 	return component.Of[deduplicateArguments, deduplicateExports]("discovery.deduplicate", newDeduplicator).
 		As(accounting.RoleProcessor, trait.RunsOffline, trait.ExportsOnBuild).Shows(live.Targets)
 }

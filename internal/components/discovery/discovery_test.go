@@ -40,7 +40,7 @@ func TestDiscoveryFileExportsTargets(t *testing.T) {
 		t.Fatal(err)
 	}
 	meta := fmt.Sprintf("%q", path)
-	r := componenttest.Start(t, newFinder(fileSDArguments.buildConfig), `files = ["`+path+`"]`, nil)
+	r := componenttest.Start(t, NewFinder(fileSDArguments.buildConfig), `files = ["`+path+`"]`, nil)
 	componenttest.AwaitExport(r, areTargets(
 		`{__address__="b:1", __meta_filepath=`+meta+`, env="prod"}`,
 		`{__address__="a:1", __meta_filepath=`+meta+`, env="prod"}`,
@@ -57,7 +57,7 @@ func TestDiscoveryHTTPAuthenticates(t *testing.T) {
 		fmt.Fprint(w, `[{"targets": ["a:1"]}]`)
 	}))
 	defer srv.Close()
-	r := componenttest.Start(t, newFinder(httpSDArguments.buildConfig), `
+	r := componenttest.Start(t, NewFinder(httpSDArguments.buildConfig), `
 		url = "`+srv.URL+`"
 		basic_auth {
 			username = "u"

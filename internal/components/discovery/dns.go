@@ -15,7 +15,13 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
+
+// DNS returns the component type discovery.dns.
+func DNS() component.Kind {
+	return NewTargetsKind("discovery.dns", NewFinder(dnsSDArguments.buildConfig))
+}
 
 // dnsSDArguments are the arguments of discovery.dns: a target for each record.
 type dnsSDArguments struct {

@@ -18,7 +18,7 @@ import (
 
 // File returns the component type discovery.file.
 func File() component.Kind {
-	build := newFinder(fileSDArguments.buildConfig)
+	build := NewFinder(fileSDArguments.buildConfig)
 	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", build).
 		As(accounting.RoleDiscovery, trait.OnlyReads, trait.Discovers).Shows(live.Targets)
 }

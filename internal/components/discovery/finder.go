@@ -12,23 +12,26 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/discovery"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A finder is a discovery component with arguments of type A. These components differ only in how
+// A Finder is a discovery component with arguments of type A. These components differ only in how
 // they convert their arguments to the configuration of a discoverer.
-type finder[A any] struct {
+type Finder[A any] struct {
 	source   func(A) sd.Config
-	provider *discovery.Provider
+	Provider *discovery.Provider
 	refresh  atomic.Int64 // see RefreshInterval
 }
 
-// newFinder returns the build function of a discovery component type.
-func newFinder[A any](source func(A) sd.Config) func(component.Env, A) (component.Instance[A], error) {
+// NewFinder returns the build function of a discovery component type.
+func NewFinder[A any](source func(A) sd.Config) func(component.Env, A) (component.Instance[A], error) {
 	return func(env component.Env, a A) (component.Instance[A], error) {
-		f, err := buildFinder(env, a, source, nil)
+		f, err := BuildFinder(env, a, source, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -36,8 +39,8 @@ func newFinder[A any](source func(A) sd.Config) func(component.Env, A) (componen
 	}
 }
 
-// buildFinder makes a finder. access may be nil: see discovery.Config.
-func buildFinder[A any](env component.Env, a A, source func(A) sd.Config, access func() error) (*finder[A], error) {
+// BuildFinder makes a finder. access may be nil: see discovery.Config.
+func BuildFinder[A any](env component.Env, a A, source func(A) sd.Config, access func() error) (*Finder[A], error) {
 	show := adapter.ShowTargets(env)
 	p, err := discovery.New(discovery.Config{
 		Source:   source(a),
@@ -59,31 +62,31 @@ func buildFinder[A any](env component.Env, a A, source func(A) sd.Config, access
 		return nil, err
 	}
 
-	f := &finder[A]{source: source, provider: p}
+	f := &Finder[A]{source: source, Provider: p}
 	f.refresh.Store(int64(findRefreshInterval(reflect.ValueOf(a))))
 	return f, nil
 }
 
 // Run runs the discoverer until ctx is done.
-func (f *finder[A]) Run(ctx context.Context) error {
-	f.provider.Run(ctx)
+func (f *Finder[A]) Run(ctx context.Context) error {
+	f.Provider.Run(ctx)
 	return nil
 }
 
 // Update replaces the discoverer. The old targets remain until the new discoverer has sent its
 // first result.
-func (f *finder[A]) Update(a A) error {
+func (f *Finder[A]) Update(a A) error {
 	f.refresh.Store(int64(findRefreshInterval(reflect.ValueOf(a))))
-	return f.provider.Update(f.source(a))
+	return f.Provider.Update(f.source(a))
 }
 
 // HasFoundAll reports whether the exported targets are the result of a successful discovery.
-func (f *finder[A]) HasFoundAll() bool {
-	return f.provider.HasAnswered() && len(f.provider.Problems().List) == 0
+func (f *Finder[A]) HasFoundAll() bool {
+	return f.Provider.HasAnswered() && len(f.Provider.Problems().List) == 0
 }
 
 // RefreshInterval returns how long a change may go unnoticed while the discovery works.
-func (f *finder[A]) RefreshInterval() time.Duration { return time.Duration(f.refresh.Load()) }
+func (f *Finder[A]) RefreshInterval() time.Duration { return time.Duration(f.refresh.Load()) }
 
 // findRefreshInterval returns the argument refresh_interval, or 0 if changes are watched for.
 func findRefreshInterval(arguments reflect.Value) (interval time.Duration) {
@@ -103,8 +106,8 @@ func findRefreshInterval(arguments reflect.Value) (interval time.Duration) {
 }
 
 // Health reports the problems that prevent the discovery of all targets.
-func (f *finder[A]) Health() component.Health {
-	p := f.provider.Problems()
+func (f *Finder[A]) Health() component.Health {
+	p := f.Provider.Problems()
 	if len(p.List) > 0 {
 		return component.Health{
 			State:   component.Unhealthy,
@@ -122,4 +125,10 @@ type finderDebug struct {
 }
 
 // DebugInfo shows all problems.
-func (f *finder[A]) DebugInfo() any { return finderDebug{Problems: f.provider.Problems().List} }
+func (f *Finder[A]) DebugInfo() any { return finderDebug{Problems: f.Provider.Problems().List} }
+
+// NewTargetsKind returns a component type that exports targets.
+func NewTargetsKind[A any](name string, build func(component.Env, A) (component.Instance[A], error)) component.Kind {
+	return component.Of[A, adapter.TargetsExport](name, build).
+		As(accounting.RoleDiscovery, trait.OnlyReads, trait.Discovers).Shows(live.Targets)
+}

@@ -17,7 +17,7 @@ import (
 
 // HTTP returns the component type discovery.http.
 func HTTP() component.Kind {
-	build := newFinder(httpSDArguments.buildConfig)
+	build := NewFinder(httpSDArguments.buildConfig)
 	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", build).
 		As(accounting.RoleDiscovery, trait.OnlyReads, trait.Discovers).Shows(live.Targets)
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// describeRelabel returns the component type discovery.relabel.
-func describeRelabel() component.Kind {
+// Relabel returns the component type discovery.relabel.
+func Relabel() component.Kind {
 	kind := component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).
 		As(accounting.RoleProcessor, trait.RunsOffline, trait.ExportsOnBuild, trait.HasRules).Shows(live.Targets)
 	kind.Lint = func(a any) []component.Mistake { return lintMetricName(a.(targetRules)) }

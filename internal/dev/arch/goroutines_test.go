@@ -9,14 +9,15 @@ import (
 // outsideComponents lists the packages whose goroutines belong to the process, or to tools.
 var outsideComponents = []string{
 	"bench/", "cmd/", "deploy/", "e2e/", "fleet/balance/", "fleet/lookup/", "fleet/member/", "fleet/report/", "internal/editor/lsp",
+	"internal/cmd/", "internal/fleet/lookup/",
 	"internal/fleet/aside", "internal/fleet/scale", "internal/dev/ci/", "internal/testkit/kubefake", "internal/testkit/kubeletfake", "internal/runtime/supervise", "internal/testkit/testbed/", "pipeline", "remotecfg", "web/",
 }
 
 // plainWaitGroups lists the files that may have a sync.WaitGroup, with the reason.
 var plainWaitGroups = map[string]string{
-	"components/exporter/exporter.go": "it counts requests, and starts no goroutine",
-	"internal/otel/connect/switch.go": "it counts calls, and starts no goroutine",
-	"fleet/schedule/alarm_linux.go":   "its goroutine only passes on the signal of a timer",
+	"internal/components/exporting/exporter.go": "it counts requests, and starts no goroutine",
+	"internal/otel/connect/switch.go":           "it counts calls, and starts no goroutine",
+	"fleet/schedule/alarm_linux.go":             "its goroutine only passes on the signal of a timer",
 }
 
 func TestComponentsStartOnlySupervisedGoroutines(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/divvy-collector/divvy/fleet/lookup"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
 	"github.com/divvy-collector/divvy/kube"
 )
 

@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/components/pyroscope"
+	"github.com/divvy-collector/divvy/internal/components/loki"
+	"github.com/divvy-collector/divvy/internal/components/pyroscope"
+	"github.com/divvy-collector/divvy/internal/telemetry/otlpjson"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/metrics/echo"
 	"github.com/divvy-collector/divvy/profiles"
@@ -32,11 +33,10 @@ type recorder struct {
 
 func isInput(t reflect.Type) bool {
 	switch t {
-	case reflect.TypeFor[loki.Receiver](), reflect.TypeFor[args.Receiver](), reflect.TypeFor[pyroscope.Receiver](),
-		otlpInputType:
+	case reflect.TypeFor[loki.Receiver](), reflect.TypeFor[args.Receiver](), reflect.TypeFor[pyroscope.Receiver]():
 		return true
 	}
-	return false
+	return t.Kind() == reflect.Struct && t.Implements(reflect.TypeFor[otlpjson.Input]())
 }
 
 // newInput returns a value of type t that leads to r, or nil if t is not the type of an input.
@@ -48,8 +48,10 @@ func (r *recorder) newInput(t reflect.Type) any {
 		return pyroscope.Receiver{Sink: profileRecorder{r}}
 	case reflect.TypeFor[args.Receiver]():
 		return args.Receiver{Sink: echo.New(r, echo.Text)}
-	case otlpInputType:
-		return r.newOTLPInput()
+	}
+
+	if isInput(t) {
+		return reflect.Zero(t).Interface().(otlpjson.Input).Codec().NewInput(r.addOTLP)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"

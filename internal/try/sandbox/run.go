@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/components/pyroscope"
+	"github.com/divvy-collector/divvy/internal/components/loki"
+	"github.com/divvy-collector/divvy/internal/components/pyroscope"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/logs"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/components/loki"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/logs"
