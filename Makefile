@@ -5,8 +5,9 @@ export GO ?= go
 VERSION ?= $(or $(shell ./.ci/version),$(error cannot read the version from CHANGELOG.md))
 COMMIT  ?= $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 DATE    ?= $(shell TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
+BUILD_INFO = github.com/divvy-collector/divvy/internal/cmd/build
 # The second version is for libraries that read it before main runs.
-LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT) -X main.date=$(DATE) \
+LDFLAGS  = -s -w -X $(BUILD_INFO).version=$(VERSION) -X $(BUILD_INFO).commit=$(COMMIT) -X $(BUILD_INFO).date=$(DATE) \
   -X github.com/prometheus/common/version.Version=$(VERSION)
 
 include .ci/flags.mk

@@ -348,8 +348,13 @@ type field struct {
 	t        reflect.Type
 }
 
-// fieldsOf returns the arguments and blocks of a struct, or of a list of them, by name.
+// fieldsOf returns the arguments and blocks of a struct, or of a list of them, by name. t is nil for
+// a block of a component that this build lacks.
 func fieldsOf(t reflect.Type) map[string]field {
+	if t == nil {
+		return nil
+	}
+
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}

@@ -29,6 +29,9 @@ type Config struct {
 	Blocks []Block             // global configuration blocks
 	Level  component.Stability // minimum stability level
 
+	// Omitted names the blocks of the standard build that this build lacks, for their errors.
+	Omitted []string
+
 	// Env is the template for each component's environment: Log, Registry and Dir are scoped to the
 	// component, and ID, Export and HTTPPath are filled in. A nil Log discards logs, and a nil
 	// Registry discards metrics.
@@ -158,6 +161,7 @@ func newLanguage(cfg Config) *graph.Language {
 	return graph.NewLanguage(graph.Words{
 		Kinds:   cfg.Kinds,
 		Imports: Imports(cfg.Kinds),
+		Omitted: cfg.Omitted,
 		Blocks:  blocks,
 		Level:   cfg.Level,
 	})

@@ -1,10 +1,6 @@
 package main
 
 import (
-	"reflect"
-	"slices"
-
-	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/web"
 )
@@ -43,21 +39,4 @@ func newNopBlocks() []pipeline.Block {
 // It is off by default, because telemetry can contain secrets.
 type LiveDebuggingArguments struct {
 	Enabled bool `alloy:"enabled,attr,optional"`
-}
-
-// secretTypes returns the argument types of all components, import blocks and configuration blocks,
-// by name. They determine which parts of a configuration are masked: arguments of a secret type,
-// and the whole content of any block that is not in the map.
-func secretTypes() map[string]reflect.Type {
-	kinds := components.All()
-	blocks := newNopBlocks()
-
-	types := make(map[string]reflect.Type, len(kinds)+len(blocks))
-	for _, k := range slices.Concat(kinds, pipeline.Imports(kinds)) {
-		types[k.Name] = k.Arguments()
-	}
-	for _, b := range blocks {
-		types[b.Name] = b.Arguments
-	}
-	return types
 }

@@ -63,10 +63,10 @@ func hostName() string {
 }
 
 // defaultClusterConfig names the node after the host.
-func defaultClusterConfig() ClusterConfig {
+func defaultClusterConfig(providers map[string]lookup.Provider) ClusterConfig {
 	return ClusterConfig{
 		Node:  member.Config{Name: hostName(), Rejoin: time.Minute, MaxPeers: 5},
-		Peers: lookup.Config{Providers: peerProviders()},
+		Peers: lookup.Config{Providers: providers},
 		Self:  lookup.Self{Interfaces: defaultInterfaces()},
 
 		Balance:      advice.On,

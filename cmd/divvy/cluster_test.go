@@ -310,7 +310,7 @@ func TestNodesJoinBehindAuthentication(t *testing.T) {
 func TestNodeNameValidation(t *testing.T) {
 	f := func(name string, want bool) {
 		t.Helper()
-		cfg := defaultClusterConfig()
+		cfg := defaultClusterConfig(testVariant().PeerProviders)
 		cfg.Node.Name = name
 		if err := cfg.Validate(); (err == nil) != want {
 			t.Errorf("name %q: %v; want that it is allowed: %t", name, err, want)
@@ -329,7 +329,7 @@ func TestNodeNameValidation(t *testing.T) {
 
 // An empty flag, as produced by an unset variable, counts as omitted.
 func TestEmptyClusterFlagsUseDefaults(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(testVariant())
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cfg.RegisterFlags(fs)
 	err := fs.Parse([]string{
@@ -339,7 +339,7 @@ func TestEmptyClusterFlagsUseDefaults(t *testing.T) {
 	if err := errors.Join(err, cfg.Validate()); err != nil {
 		t.Fatal(err)
 	}
-	want := DefaultConfig().Cluster
+	want := DefaultConfig(testVariant()).Cluster
 	if cfg.Cluster.Node.Name != want.Node.Name || !slices.Equal(cfg.Cluster.Self.Interfaces, want.Self.Interfaces) {
 		t.Errorf("name %q, interfaces %q", cfg.Cluster.Node.Name, cfg.Cluster.Self.Interfaces)
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -16,9 +15,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -76,7 +75,7 @@ func Open(cfg Config, path string, stderr io.Writer) (*Collector, error) {
 	c.registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		currentBuild().newMetric(),
+		build.Current().NewMetric(),
 		web.Resources(),
 	)
 
@@ -102,6 +101,7 @@ func (c *Collector) acquireResources() (err error) {
 
 	c.cluster = &clusterMember{
 		cfg:              &c.cfg.Cluster,
+		variant:          c.cfg.Variant,
 		log:              c.log,
 		registry:         c.registry,
 		inventory:        c.inventory,
@@ -159,10 +159,11 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 	blocks := newConfigBlocks(
 		c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.loader.applyRemote)
 	c.cluster.budget = newMemoryBudget()
-	kinds := components.All()
+	kinds := c.cfg.Variant.Kinds
 	c.sweeper = c.newSweeper(kinds)
 	c.pipeline = pipeline.New(pipeline.Config{
 		Kinds:            kinds,
+		Omitted:          c.cfg.Files.listOmitted(),
 		Blocks:           blocks,
 		Level:            c.cfg.Stability,
 		Env:              env,
@@ -216,9 +217,9 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 
 		Bundle: web.BundleConfig{
 			Refused: c.cfg.HTTP.BundleRefused,
-			Build:   currentBuild().bundleFields(),
+			Build:   build.Current().BundleFields(),
 			Flags:   c.cfg.flagValues(),
-			Types:   secretTypes,
+			Types:   c.cfg.Files.secretTypes,
 			Sources: c.loader.loadedSources,
 			TeeLog:  c.output.Tee,
 		},
@@ -247,14 +248,6 @@ const maxDrainTimeout = 30 * time.Second
 // of the shutdown deadline to report undelivered data.
 func (c *Config) drainTimeout() time.Duration { return min(c.ShutdownDeadline/10*9, maxDrainTimeout) }
 
-// configDir returns the directory of the configuration at path.
-func configDir(path string) string {
-	if stat, err := os.Stat(path); err == nil && stat.IsDir() {
-		return path
-	}
-	return filepath.Dir(path)
-}
-
 // Addr returns host:port of the HTTP server.
 func (c *Collector) Addr() string { return c.listener.Addr() }
 
@@ -277,7 +270,7 @@ func (c *Collector) reloadFrom(read func() snapshot) error {
 	if err := c.loader.load(read); err != nil {
 		c.log.Error("configuration not reloaded; the previous one keeps running", "path", c.path,
 			"err", string(web.HidePasswords([]byte(formatOneLine(err)))))
-		return redactLoadError(err)
+		return c.cfg.Files.redactLoadError(err)
 	}
 
 	c.sweeper.NoteReload()

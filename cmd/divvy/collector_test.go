@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/testkit/integration"
 )
@@ -47,7 +48,7 @@ func (b *safeBuffer) String() string {
 
 // testConfig returns a Config for a test in dir.
 func testConfig(dir string) Config {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(testVariant())
 	cfg.HTTP.ListenAddr = "127.0.0.1:0"
 	cfg.StoragePath = filepath.Join(dir, "data")
 	return cfg
@@ -345,4 +346,20 @@ func TestMemoryAddressReachesTheServer(t *testing.T) {
 	if status != 200 {
 		t.Errorf("status %d: %s", status, body)
 	}
+}
+
+// An unresponsive receiver delays shutdown by at most 30 seconds, regardless of the deadline.
+// Draining leaves time to report undelivered data.
+func TestDrainIsBounded(t *testing.T) {
+	f := func(deadline, want time.Duration) {
+		t.Helper()
+		c := Config{ShutdownDeadline: deadline}
+		if got := c.drainTimeout(); got != want {
+			t.Errorf("with a deadline of %s, drain is %s; want %s", deadline, got, want)
+		}
+	}
+	f(10*time.Minute, 30*time.Second)
+	f(40*time.Second, 30*time.Second)
+	f(20*time.Second, 18*time.Second)
+	f(time.Second, 900*time.Millisecond)
 }

@@ -56,7 +56,7 @@ func TestCommandLinePageHasEachFlagOnceAndNoHostName(t *testing.T) {
 
 // formatCommandLinePage returns docs/command-line.md.
 func formatCommandLinePage() string {
-	root := newRoot(console{})
+	root := newRoot(console{variant: testVariant()})
 	addCompletionSummary(root)
 
 	var b strings.Builder

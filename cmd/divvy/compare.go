@@ -47,7 +47,7 @@ type compareFlags struct {
 
 // newCompareCommand returns divvy compare.
 func newCompareCommand(con console) *cobra.Command {
-	f := compareFlags{run: DefaultConfig()}
+	f := compareFlags{run: DefaultConfig(con.variant)}
 	cmd := &cobra.Command{
 		Use:               "compare [flags] PATH...",
 		Short:             "Check that divvy would send the same data as the present collector",
@@ -105,7 +105,7 @@ func (f *compareFlags) parse() (err error) {
 	return errors.Join(
 		parseReceiverFlag("--metrics-url", f.metricsURL, &f.trial.Metrics),
 		parseReceiverFlag("--logs-url", f.logsURL, &f.trial.Logs),
-		f.run.compat.validate(),
+		f.run.Files.validate(),
 	)
 }
 
@@ -123,13 +123,13 @@ func parseReceiverFlag(flag, argument string, r *queryapi.Receiver) (err error) 
 
 // runCommand compares the data, and prints the report.
 func (f *compareFlags) runCommand(cmd *cobra.Command, args []string, con console) (compare.Verdict, error) {
-	path, err := f.run.selectConfig(cmd, args, f.locations)
+	path, err := f.run.Files.selectConfig(cmd, args, f.locations)
 	if err := errors.Join(err, f.parse()); err != nil {
 		return "", err
 	}
 
-	name := f.run.merged.describe(path)
-	sources, from, err := f.run.readConfig(path)
+	name := f.run.Files.merged.describe(path)
+	sources, from, err := f.run.Files.readConfig(path)
 	if err != nil {
 		return "", reportErrors(con, name, nil, err)
 	}
@@ -141,6 +141,7 @@ func (f *compareFlags) runCommand(cmd *cobra.Command, args []string, con console
 	defer stop()
 
 	cfg := f.buildTrial(path, sources, con)
+	con.variant.RedirectLog(slog.New(slog.DiscardHandler))
 	report, err := runTrial(ctx, cfg)
 	switch {
 	case ctx.Err() != nil:
@@ -189,7 +190,6 @@ func (f *compareFlags) buildTrial(path string, sources map[string][]byte, con co
 func runTrial(ctx context.Context, cfg trial.Config) (compare.Report, error) {
 	limitMemory()
 	setInitialGCPercent(os.Getenv)
-	redirectKubernetesLog(slog.New(slog.DiscardHandler))
 	cfg.Pipeline.Memory = newMemoryBudget()
 
 	var hasRemote atomic.Bool

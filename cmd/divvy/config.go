@@ -9,12 +9,15 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Config holds the flags of divvy run. The zero value is not usable: start from DefaultConfig. It
 // is read once, when a Collector is opened; reloadable settings are in the configuration file.
 type Config struct {
+	Variant build.Variant
+	Files   configReader
 	HTTP    HTTPConfig
 	Cluster ClusterConfig
 
@@ -25,7 +28,6 @@ type Config struct {
 	ShutdownDeadline time.Duration       // how long components may take to stop and drain
 
 	compat compatFlags
-	merged mergedConfig
 }
 
 // HTTPConfig holds the settings of the HTTP server.
@@ -40,15 +42,17 @@ type HTTPConfig struct {
 }
 
 // DefaultConfig returns the defaults of the flags of divvy run.
-func DefaultConfig() Config {
+func DefaultConfig(variant build.Variant) Config {
 	return Config{
+		Variant: variant,
+		Files:   configReader{Language: Language{Kinds: variant.Kinds, Blocks: newNopBlocks()}},
 		HTTP: HTTPConfig{
 			ListenAddr: "127.0.0.1:12345",
 			MemoryAddr: "divvy.internal:12345",
 			PathPrefix: "/",
 			Pprof:      true,
 		},
-		Cluster:          defaultClusterConfig(),
+		Cluster:          defaultClusterConfig(variant.PeerProviders),
 		StoragePath:      "data-divvy/",
 		StorageRequired:  true,
 		Stability:        component.GenerallyAvailable,
@@ -71,6 +75,7 @@ func (c *Config) RegisterFlags(fs *pflag.FlagSet) {
 	fs.DurationVar(&c.ShutdownDeadline, "feature.component-shutdown-deadline", c.ShutdownDeadline,
 		"how long components may take to stop; for up to 30s of that time they send queued data")
 
+	c.Files.registerFlags(fs)
 	c.compat.registerFlags(fs)
 	acceptWithoutEffect(fs)
 }
@@ -89,7 +94,7 @@ func (c *HTTPConfig) registerFlags(fs *pflag.FlagSet) {
 
 // Validate returns all errors in c, joined. Each error names the flag and its valid values.
 func (c *Config) Validate() error {
-	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.compat.validate()}
+	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.Files.validate(), c.compat.validate()}
 	if c.StoragePath == "" {
 		errs = append(errs, errors.New("--storage.path is empty; name a directory"))
 	}
@@ -135,4 +140,16 @@ func (s *stabilityFlag) Set(text string) error {
 		}
 	}
 	return errors.New("use experimental, public-preview or generally-available")
+}
+
+// flagValues returns name=value of every flag.
+func (c *Config) flagValues() []string {
+	var lines []string
+	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
+	// The flags' defaults are the values that c holds: the set is bound to a copy.
+	bound := *c
+	bound.RegisterFlags(fs)
+
+	fs.VisitAll(func(f *pflag.Flag) { lines = append(lines, f.Name+"="+f.Value.String()) })
+	return lines
 }

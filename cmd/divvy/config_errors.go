@@ -18,7 +18,7 @@ import (
 // renderErrors formats each configuration error with its source line. Secrets are masked, because
 // the text ends up in logs and journals. The result ends in a newline. sources is used for errors
 // that do not carry their files.
-func renderErrors(sources map[string][]byte, err error) string {
+func (l Language) renderErrors(sources map[string][]byte, err error) string {
 	var out strings.Builder
 	var problems *pipeline.Problems
 	renderErr := errors.New("nothing to render")
@@ -26,10 +26,10 @@ func renderErrors(sources map[string][]byte, err error) string {
 	switch diags := extractDiagnostics(err); {
 	case errors.As(err, &problems):
 		shown := *problems
-		shown.Sources = redactSources(problems.Sources)
+		shown.Sources = l.redactSources(problems.Sources)
 		renderErr = pipeline.Render(&out, &shown)
 	case len(diags) > 0:
-		renderErr = graph.Render(&out, redactSources(sources), diags)
+		renderErr = graph.Render(&out, l.redactSources(sources), diags)
 	}
 
 	if renderErr != nil {
@@ -40,8 +40,8 @@ func renderErrors(sources map[string][]byte, err error) string {
 
 // redactSources replaces the secrets in configuration files with asterisks. In a file that does not
 // parse, it finds only secrets in URLs and the values of names such as password.
-func redactSources(sources map[string][]byte) map[string][]byte {
-	redacted := web.Veil(secretTypes(), sources)
+func (l Language) redactSources(sources map[string][]byte) map[string][]byte {
+	redacted := web.Veil(l.secretTypes(), sources)
 	for name, text := range sources {
 		if redacted[name] != nil {
 			continue
@@ -63,17 +63,6 @@ func redactSources(sources map[string][]byte) map[string][]byte {
 
 // assignment matches a name and the text after its equals sign or colon, which may lack its last quote.
 var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\\n]|\\.)*)`)
-
-// reportErrors prints the errors of the configuration at path, and their number, and returns err
-// joined with errReported. An error without diagnostics is returned unchanged.
-func reportErrors(con console, path string, sources map[string][]byte, err error) error {
-	if len(extractDiagnostics(err)) == 0 {
-		return err
-	}
-	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n",
-		renderErrors(sources, err), formatDocHints(sources, err), path, formatErrorCount(err))
-	return errors.Join(errReported, err)
-}
 
 // extractDiagnostics returns the diagnostics in err, or nil.
 func extractDiagnostics(err error) diag.Diagnostics {
@@ -125,13 +114,30 @@ func (e renderedError) Unwrap() error { return e.err }
 
 // redactLoadError masks the secrets in the configuration lines that err quotes, so that it can be
 // returned to any client that requests a reload.
-func redactLoadError(err error) error {
+func (l Language) redactLoadError(err error) error {
 	var problems *pipeline.Problems
 	if !errors.As(err, &problems) {
 		return err
 	}
 
 	shown := *problems
-	shown.Sources = web.Veil(secretTypes(), problems.Sources)
-	return renderedError{err: &shown, text: string(web.HidePasswords([]byte(renderErrors(nil, &shown))))}
+	shown.Sources = web.Veil(l.secretTypes(), problems.Sources)
+	return renderedError{err: &shown, text: string(web.HidePasswords([]byte(l.renderErrors(nil, &shown))))}
 }
+
+// flattenErrors returns the errors that err joins, or err itself.
+func flattenErrors(err error) []error {
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return []error{err}
+	}
+
+	var all []error
+	for _, e := range joined.Unwrap() {
+		all = append(all, flattenErrors(e)...)
+	}
+	return all
+}
+
+// errReported is returned by a command that has already printed its errors.
+var errReported = errors.New("already reported")

@@ -103,33 +103,42 @@ func parseLocations(paths, locations []string) (first string, m mergedConfig, er
 	return names[0], m, nil
 }
 
-// selectConfig records in c the configuration that the command line names, and returns the name of
+// selectConfig records in r the configuration that the command line names, and returns the name of
 // its first part. --config implies the format otelcol, unless it names a file in divvy's language.
-func (c *Config) selectConfig(cmd *cobra.Command, paths, locations []string) (path string, err error) {
+func (r *configReader) selectConfig(cmd *cobra.Command, paths, locations []string) (path string, err error) {
 	if len(paths)+len(locations) == 0 {
 		return "", requireOnePath(cmd, paths)
 	}
 
-	path, c.merged, err = parseLocations(paths, locations)
+	path, r.merged, err = parseLocations(paths, locations)
 	if err != nil {
 		return "", err
 	}
 
-	if err := c.merged.applyCollectorFlags(cmd); err != nil {
+	if err := r.merged.applyCollectorFlags(cmd); err != nil {
 		return "", err
 	}
 
 	hasDefaultFormat := !cmd.Flags().Changed("config.format")
 	if len(locations) > 0 && hasDefaultFormat && !strings.HasSuffix(path, ".alloy") {
-		c.compat.format = "otelcol"
+		r.format = "otelcol"
 	}
 
-	if cmd.Flags().Changed("set") && c.compat.format != "otelcol" {
+	if cmd.Flags().Changed("set") && r.format != "otelcol" {
 		return "", errors.New("--set applies only to the Collector's files; name them with --config")
 	}
-	if count := len(c.merged.overlays) + 1; count > 1 && c.compat.format != "otelcol" {
+	if count := len(r.merged.overlays) + 1; count > 1 && r.format != "otelcol" {
 		return "", fmt.Errorf("%s takes exactly one PATH, got %d; only --config.format=otelcol merges several files",
 			cmd.CommandPath(), count)
 	}
 	return path, nil
+}
+
+// requireOnePath accepts exactly one argument, and names it in the error.
+func requireOnePath(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 {
+		return nil
+	}
+	return fmt.Errorf("%s takes exactly one PATH, got %d; see divvy %s --help",
+		cmd.CommandPath(), len(args), cmd.Name())
 }

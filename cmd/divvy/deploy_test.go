@@ -73,7 +73,7 @@ func decodeDeployFile(t *testing.T, name string, v any) {
 // and that divvy stops within the grace period.
 func checkContainer(t *testing.T, args, mounts []string, grace time.Duration) {
 	t.Helper()
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(testVariant())
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cfg.RegisterFlags(fs)
 	if err := fs.Parse(args); err != nil {

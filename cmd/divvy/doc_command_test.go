@@ -12,7 +12,7 @@ import (
 // runDocCommand runs a command line, and returns its standard output and exit code.
 func runDocCommand(args ...string) (string, int) {
 	var out, messages strings.Builder
-	code := execute(args, console{in: strings.NewReader(""), out: &out, err: &messages})
+	code := execute(args, console{variant: testVariant(), in: strings.NewReader(""), out: &out, err: &messages})
 	return out.String(), code
 }
 
@@ -58,7 +58,7 @@ func TestDocFormatFollowsTerminalAndEnvironment(t *testing.T) {
 		name, value, _ := strings.Cut(variable, "=")
 		environment := map[string]string{name: value}
 
-		p, err := newDocPrinter(console{}, format, width, func(name string) string { return environment[name] })
+		p, err := newDocPrinter(console{variant: testVariant()}, format, width, func(name string) string { return environment[name] })
 		if err != nil || p.isMarkdown != wantMarkdown || p.terminal != want {
 			t.Errorf("%s, %d columns, %s: got Markdown %t, %+v and %v", format, width, variable, p.isMarkdown, p.terminal, err)
 		}

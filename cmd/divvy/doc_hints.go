@@ -6,20 +6,19 @@ import (
 
 	"github.com/grafana/alloy/syntax/ast"
 
-	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 // formatDocHints returns one line for each component type with an error in err. The line refers to
 // the documentation of its arguments.
-func formatDocHints(sources map[string][]byte, err error) string {
+func (l Language) formatDocHints(sources map[string][]byte, err error) string {
 	diags := extractDiagnostics(err)
 	if len(diags) == 0 {
 		return ""
 	}
 
 	needsHint := map[string]bool{} // component types without a line so far
-	for _, k := range components.All() {
+	for _, k := range l.Kinds {
 		needsHint[k.Name] = true
 	}
 

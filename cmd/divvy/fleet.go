@@ -14,7 +14,7 @@ import (
 
 // newFleetCommand returns divvy fleet.
 func newFleetCommand(con console) *cobra.Command {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(con.variant)
 	cfg.Stability = component.Experimental // the flags of the nodes are not known
 
 	cmd := fleet.New(fleet.Config{

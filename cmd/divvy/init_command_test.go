@@ -16,7 +16,7 @@ import (
 func executeExpecting(t *testing.T, wantCode int, args ...string) string {
 	t.Helper()
 	var out, errs bytes.Buffer
-	if code := execute(args, console{out: &out, err: &errs}); code != wantCode {
+	if code := execute(args, console{variant: testVariant(), out: &out, err: &errs}); code != wantCode {
 		t.Fatalf("divvy %q: got exit code %d, want %d\n%s%s", args, code, wantCode, &out, &errs)
 	}
 	return out.String()

@@ -40,7 +40,7 @@ type configLoader struct {
 }
 
 // readSnapshot reads the files of the local configuration.
-func (l *configLoader) readSnapshot() snapshot { return l.cfg.readSnapshot(l.path) }
+func (l *configLoader) readSnapshot() snapshot { return l.cfg.Files.readSnapshot(l.path) }
 
 // lastAttempt returns the files of the latest load, which may have failed.
 func (l *configLoader) lastAttempt() snapshot {
@@ -56,11 +56,11 @@ func (l *configLoader) load(read func() snapshot) (err error) {
 	defer func() { l.status.recordLoad(time.Now(), err) }()
 
 	l.attempted = read()
-	sources, from, err := l.cfg.convertSnapshot(l.path, l.attempted)
+	sources, from, err := l.cfg.Files.convertSnapshot(l.path, l.attempted)
 	if err != nil {
 		l.output.flushWarnings()
 		if extractDiagnostics(err) != nil {
-			return renderedError{err: err, text: renderErrors(nil, err)}
+			return renderedError{err: err, text: l.cfg.Files.renderErrors(nil, err)}
 		}
 		return err
 	}
@@ -74,8 +74,8 @@ func (l *configLoader) load(read func() snapshot) (err error) {
 	if err := l.loadWithRemote(sources); err != nil {
 		err = from.mapErrorPositions(err)
 		l.output.flushWarnings()
-		masked := l.output.secrets.Mask([]byte(renderErrors(sources, err)))
-		return renderedError{err: err, text: string(masked) + formatDocHints(sources, err)}
+		masked := l.output.secrets.Mask([]byte(l.cfg.Files.renderErrors(sources, err)))
+		return renderedError{err: err, text: string(masked) + l.cfg.Files.formatDocHints(sources, err)}
 	}
 
 	l.sources = sources
@@ -123,7 +123,7 @@ func (l *configLoader) describeConfig() report.Configuration {
 }
 
 func (l *configLoader) readConfigText() configdiff.Block {
-	return parseMasked(l.loadedSources(), l.output.secrets)
+	return l.cfg.Files.parseMasked(l.loadedSources(), l.output.secrets)
 }
 
 // A loadStatus records the results of configuration loads. It is safe for concurrent use.

@@ -1,10 +1,14 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/internal/cmd/build"
+)
 
 // newLSPCommand returns divvy lsp.
 func newLSPCommand(con console) *cobra.Command {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(con.variant)
 	cmd := &cobra.Command{
 		Use:   "lsp [flags]",
 		Short: "Provide errors, completion and help to an editor",
@@ -12,7 +16,10 @@ func newLSPCommand(con console) *cobra.Command {
 			"divvy doc editors has the settings. It starts no component and opens no network connection.",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(*cobra.Command, []string) error { return serveEditor(cfg, con) },
+		RunE: func(*cobra.Command, []string) error {
+			editor := build.EditorConfig{Language: describeLanguage(".", cfg), Format: format, In: con.in, Out: con.out}
+			return con.variant.ServeEditor(editor)
+		},
 	}
 
 	addRunFlags(cmd, &cfg, "stability.level")

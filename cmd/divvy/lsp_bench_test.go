@@ -1,5 +1,3 @@
-//go:build !demo
-
 package main
 
 import (
@@ -24,7 +22,7 @@ func BenchmarkEditor(b *testing.B) {
 	b.Run("validate", func(b *testing.B) {
 		for b.Loop() {
 			var out bytes.Buffer
-			if execute([]string{"validate", name}, console{out: &out, err: &out}) != 0 {
+			if execute([]string{"validate", name}, console{variant: testVariant(), out: &out, err: &out}) != 0 {
 				b.Fatal(&out)
 			}
 		}

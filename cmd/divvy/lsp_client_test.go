@@ -1,5 +1,3 @@
-//go:build !demo
-
 package main
 
 import (
@@ -94,7 +92,7 @@ func (e *testEditor) runSession(message string) []serverMessage {
 	input += message + frameMessage("shutdown", 3, nil) + frameMessage("exit", 0, nil)
 
 	var out, errOut bytes.Buffer
-	code := execute(append([]string{"lsp"}, e.flags...), console{in: strings.NewReader(input), out: &out, err: &errOut})
+	code := execute(append([]string{"lsp"}, e.flags...), console{variant: testVariant(), in: strings.NewReader(input), out: &out, err: &errOut})
 	if code != 0 || errOut.Len() > 0 {
 		e.t.Fatalf("exit code %d: %s", code, &errOut)
 	}

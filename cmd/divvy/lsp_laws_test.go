@@ -1,5 +1,3 @@
-//go:build !demo
-
 package main
 
 import (
@@ -58,13 +56,13 @@ func forEachExample(t *testing.T, test func(*testing.T, editedExample)) {
 }
 
 func experimentalConfig() Config {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(testVariant())
 	cfg.Stability = component.Experimental
 	return cfg
 }
 
 func newEditorWorkspace() assist.Workspace {
-	return assist.NewWorkspace(newEditorLanguage(experimentalConfig()), nil)
+	return assist.NewWorkspace(assist.NewLanguage(describeLanguage(".", experimentalConfig())), nil)
 }
 
 func (x editedExample) open(text string) (assist.Workspace, *outline.File) {
@@ -169,7 +167,7 @@ func validateText(t *testing.T, name, text string) []diagnostic {
 	}
 
 	var out bytes.Buffer
-	execute([]string{"validate", "--json", name}, console{out: &out, err: &out})
+	execute([]string{"validate", "--json", name}, console{variant: testVariant(), out: &out, err: &out})
 
 	var result validation
 	if err := json.Unmarshal(out.Bytes(), &result); err != nil {

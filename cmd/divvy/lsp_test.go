@@ -1,5 +1,3 @@
-//go:build !demo
-
 package main
 
 import (
@@ -266,7 +264,7 @@ func TestEditorGetsErrorsForBadMessages(t *testing.T) {
 	f := func(input string, wantCode int, want ...string) {
 		t.Helper()
 		var out strings.Builder
-		code := execute([]string{"lsp"}, console{in: strings.NewReader(input), out: &out, err: &out})
+		code := execute([]string{"lsp"}, console{variant: testVariant(), in: strings.NewReader(input), out: &out, err: &out})
 
 		for _, text := range want {
 			if code != wantCode || !strings.Contains(out.String(), text) {

@@ -10,17 +10,30 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
+	"github.com/divvy-collector/divvy/components"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/standard"
 )
 
 func main() {
-	os.Exit(execute(os.Args[1:], console{in: os.Stdin, out: os.Stdout, err: os.Stderr}))
+	standard.ConfigureLibraries()
+	Main(standard.Variant(components.All()))
 }
 
-// A console holds the standard streams of a command.
+// Main runs the command line of this process, and exits.
+func Main(variant build.Variant) {
+	build.PublishVersion()
+	os.Exit(execute(os.Args[1:], console{variant: variant, in: os.Stdin, out: os.Stdout, err: os.Stderr}))
+}
+
+// A console holds the standard streams of a command, and the build that runs it.
 type console struct {
+	variant  build.Variant
 	in       io.Reader
 	out, err io.Writer
 }
+
+func (c console) language() Language { return DefaultConfig(c.variant).Files.Language }
 
 // execute runs one command line and returns the exit code: 0 on success and 1 on failure, unless
 // the command defines further codes. Errors are written to con.err.
@@ -30,11 +43,6 @@ func execute(args []string, con console) int {
 	command, err := root.ExecuteC()
 	if err != nil && command == root {
 		err = suggestFleetCommand(root, args, err)
-	}
-
-	if isDemoBuild && err != nil && command.Name() != "demo" {
-		defer fmt.Fprintln(con.err,
-			"This small build is for the demo, and lacks most components. make build builds the complete ./divvy.")
 	}
 
 	code := 1
@@ -64,29 +72,12 @@ func suggestFleetCommand(root *cobra.Command, args []string, err error) error {
 	return fmt.Errorf("unknown command %q for %q; did you mean %s?", meant.Name(), root.Name(), meant.CommandPath())
 }
 
-// flattenErrors returns the errors that err joins, or err itself.
-func flattenErrors(err error) []error {
-	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok {
-		return []error{err}
-	}
-
-	var all []error
-	for _, e := range joined.Unwrap() {
-		all = append(all, flattenErrors(e)...)
-	}
-	return all
-}
-
-// errReported is returned by a command that has already printed its errors.
-var errReported = errors.New("already reported")
-
 // newRoot returns the root command.
 func newRoot(con console) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "divvy",
 		Short:         "Collect telemetry, and distribute the work among nodes",
-		Version:       currentBuild().String(),
+		Version:       build.Current().String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -124,7 +115,7 @@ func newVersionCommand(con console) *cobra.Command {
 		Short:             "Print the version, as --version does",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Run:               func(*cobra.Command, []string) { fmt.Fprintln(con.out, currentBuild().String()) },
+		Run:               func(*cobra.Command, []string) { fmt.Fprintln(con.out, build.Current().String()) },
 	}
 }
 
@@ -153,13 +144,4 @@ func newToolsCommand() *cobra.Command {
 // completeConfig completes the names of configuration files and directories.
 func completeConfig(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return []string{"alloy"}, cobra.ShellCompDirectiveFilterFileExt
-}
-
-// requireOnePath accepts exactly one argument, and names it in the error.
-func requireOnePath(cmd *cobra.Command, args []string) error {
-	if len(args) == 1 {
-		return nil
-	}
-	return fmt.Errorf("%s takes exactly one PATH, got %d; see divvy %s --help",
-		cmd.CommandPath(), len(args), cmd.Name())
 }

@@ -10,6 +10,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/components"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/standard"
 	"github.com/divvy-collector/divvy/internal/testkit/script"
 )
 
@@ -18,9 +21,12 @@ import (
 const asDivvy = "DIVVY_TEST_AS_DIVVY"
 
 func TestMain(m *testing.M) {
+	standard.ConfigureLibraries()
 	if os.Getenv(asDivvy) != "" {
-		main()
+		Main(testVariant())
 	}
+
+	build.PublishVersion()
 	goleak.VerifyTestMain(m)
 }
 
@@ -59,7 +65,7 @@ func runScriptCommand(t *testing.T, c script.Command) string {
 		return string(text)
 	case "divvy":
 		var out bytes.Buffer
-		code := execute(c.Words[1:], console{in: strings.NewReader(c.Input), out: &out, err: &out})
+		code := execute(c.Words[1:], console{variant: testVariant(), in: strings.NewReader(c.Input), out: &out, err: &out})
 		if code != 0 {
 			fmt.Fprintf(&out, "exit %d\n", code)
 		}
@@ -90,3 +96,5 @@ func TestFormatIsStable(t *testing.T) {
 		}
 	}
 }
+
+func testVariant() build.Variant { return standard.Variant(components.All()) }

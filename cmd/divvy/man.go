@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 )
 
 // newManCommand returns divvy man, which generates the manual pages. It is hidden because only
@@ -57,7 +59,7 @@ func manPage(cmd *cobra.Command) string {
 
 	cmd.InitDefaultHelpFlag()
 	name := manName(cmd)
-	fmt.Fprintf(&b, ".TH %s 1 \"\" \"divvy %s\" \"divvy\"\n", strings.ToUpper(name), escapeRoff(currentBuild().Version))
+	fmt.Fprintf(&b, ".TH %s 1 \"\" \"divvy %s\" \"divvy\"\n", strings.ToUpper(name), escapeRoff(build.Current().Version))
 	section("NAME", escapeRoff(name)+` \- `+escapeRoff(cmd.Short))
 	section("SYNOPSIS", `.B `+escapeRoff(cmd.UseLine()))
 	section("DESCRIPTION", escapeRoff(cmd.Long))

@@ -11,7 +11,7 @@ import (
 // Each command has a page that lists its flags and does not depend on the build machine.
 func TestEachCommandHasManPage(t *testing.T) {
 	dir := t.TempDir()
-	if code := execute([]string{"man", dir}, console{in: strings.NewReader(""), out: io.Discard, err: io.Discard}); code != 0 {
+	if code := execute([]string{"man", dir}, console{variant: testVariant(), in: strings.NewReader(""), out: io.Discard, err: io.Discard}); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
 	page := func(name string) string {

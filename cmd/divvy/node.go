@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/certs"
 	"github.com/divvy-collector/divvy/internal/fleet/route"
@@ -45,6 +46,7 @@ const (
 // behaves as a cluster of one.
 type clusterMember struct {
 	cfg              *ClusterConfig
+	variant          build.Variant
 	log              *slog.Logger
 	registry         prometheus.Registerer
 	inventory        *inventory
@@ -64,10 +66,10 @@ type clusterMember struct {
 	intervals intervalCache
 	cpuFaults condition.Set // see watchCPULimit
 
-	topology *zoneWatcher    // finds zones; nil without a cluster
-	adviser  *advice.Adviser // balances the load; nil without a cluster
-	scale    *scale.Monitor  // computes the needed nodes; nil without a cluster
-	monitor  *aside.Monitor  // makes the node stand aside; nil without a cluster
+	topology build.ZoneWatcher // finds zones; nil without a cluster
+	adviser  *advice.Adviser   // balances the load; nil without a cluster
+	scale    *scale.Monitor    // computes the needed nodes; nil without a cluster
+	monitor  *aside.Monitor    // makes the node stand aside; nil without a cluster
 }
 
 // openNode creates the cluster node. Without --cluster.enabled it is a no-op. No peer is contacted
@@ -98,7 +100,7 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 	}
 
 	m.configureLookup(&node, listen.Port())
-	node.Version = currentBuild().Version
+	node.Version = build.Current().Version
 	node.Dir = filepath.Join(storagePath, "cluster")
 	node.Log = m.log
 	node.Registry = m.registry
@@ -150,7 +152,9 @@ func (m *clusterMember) configureLookup(node *member.Config, port uint16) {
 	peers.Port = port
 	peers.Own = node.Advertise.Addr()
 	peers.Log = m.log
-	useEndpoints(&peers)
+	if isInPod() {
+		peers.Endpoints = m.variant.ListEndpoints
+	}
 
 	node.Peers = func(ctx context.Context) ([]string, error) {
 		found, err := peers.Peers(ctx)

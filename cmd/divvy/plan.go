@@ -1,10 +1,7 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -12,67 +9,10 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/web"
 )
-
-// parseMasked returns the text of a configuration without its secrets.
-func parseMasked(sources map[string][]byte, secrets *redact.Set) (text configdiff.Block) {
-	encoded, _ := json.Marshal(configdiff.Parse(web.Veil(secretTypes(), sources)))
-	_ = json.Unmarshal(web.HidePasswords(secrets.Mask(encoded)), &text) // as a response of the API is masked
-	return text
-}
-
-// listInstances returns the running components, without modules.
-func (c *Collector) listInstances() (instances []plan.Instance) {
-	for _, s := range c.pipeline.Components() {
-		_, isModule := s.Exports.(map[string]any)
-		if isModule || len(s.ModuleIDs) > 0 || strings.HasPrefix(s.Name, "import.") {
-			continue
-		}
-
-		instances = append(instances, plan.Instance{
-			ID:          s.ID,
-			Kind:        s.Name,
-			Fingerprint: c.pipeline.Fingerprints()[s.ID],
-			Arguments:   s.Arguments,
-			Exports:     s.Exports,
-		})
-	}
-	return instances
-}
-
-// describeState returns the running fleet for divvy fleet plan.
-func (c *Collector) describeState(ctx context.Context) plan.State {
-	state := plan.State{Model: plan.NewModel(c.loader.readConfigText(), c.listInstances()), Node: c.cfg.Cluster.Node.Name}
-	state.Fingerprints = c.pipeline.Fingerprints()
-	state.Checksums = plan.SumSecrets(configdiff.Parse(c.loader.loadedSources()), state.Text)
-
-	fleet := c.reporter.Fleet(ctx)
-	state.Nodes = len(fleet.Nodes) + len(fleet.Silent)
-	for _, n := range fleet.Nodes {
-		state.Queues = append(state.Queues, n.Queues...)
-		if n.Config.Hash != c.loader.configHash() {
-			state.Notes = append(state.Notes, fmt.Sprintf("Node %s runs another configuration than %s.", n.Name, state.Node))
-		}
-	}
-	state.SharesDiscovery = fleet.SharesDiscovery
-	if fleet.SharesDiscovery {
-		state.Notes = append(state.Notes, "Discovery is shared, so the plan has only the targets that "+state.Node+" knows.")
-	}
-
-	// The query is valid, and the intervals of a silent node count as unknown.
-	survey, _, _ := c.reporter.SurveySeries(ctx, volume.SurveyQuery{Schedules: true})
-	state.AddSchedules(survey.Schedules)
-
-	series, silent := c.reporter.SampleSeries(ctx)
-	state.SetSilent(silent)
-	state.Series = series
-	return state
-}
 
 // evaluateForPlan evaluates a new configuration with the targets of the running one.
 func evaluateForPlan(con console, cfg Config, path string, running plan.State) (plan.Model, error) {
@@ -84,7 +24,7 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 		return plan.Model{}, err
 	}
 
-	model := plan.DescribeConfig(parseMasked(config.sources, config.secrets), config.Config)
+	model := plan.DescribeConfig(cfg.Files.parseMasked(config.sources, config.secrets), config.Config)
 	model.Fingerprints = pipeline.ComputeFingerprints(config.sources)
 	model.Checksums = plan.SumSecrets(configdiff.Parse(config.sources), model.Text)
 	model.Baseline = evaluateBaseline(cfg, path, running, unmaskUnchanged(running, model, config.sources))

@@ -96,7 +96,7 @@ func (f *plannedFleet) writeFile(name, text string) {
 func (f *plannedFleet) evaluate(text string, running plan.State) plan.Model {
 	f.t.Helper()
 	f.writeFile("a.alloy", strings.ReplaceAll(text, "; ", "\n"))
-	model, err := evaluateForPlan(console{out: io.Discard, err: os.Stderr}, DefaultConfig(), "a.alloy", running)
+	model, err := evaluateForPlan(console{variant: testVariant(), out: io.Discard, err: os.Stderr}, DefaultConfig(testVariant()), "a.alloy", running)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func planEdit(t *testing.T, text string, edits ...string) (plan.Plan, plan.Model
 		if err := os.WriteFile("a.alloy", []byte(strings.ReplaceAll(text, "; ", "\n")), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		model, err := evaluateForPlan(console{out: io.Discard, err: os.Stderr}, DefaultConfig(), "a.alloy", running)
+		model, err := evaluateForPlan(console{variant: testVariant(), out: io.Discard, err: os.Stderr}, DefaultConfig(testVariant()), "a.alloy", running)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -88,7 +89,7 @@ func (l *configLoader) applyRemote(a RemoteConfigArguments) error {
 		ID:         a.ID,
 		Name:       a.Name,
 		Attributes: a.Attributes,
-		Version:    currentBuild().Version,
+		Version:    build.Current().Version,
 		Every:      a.Every,
 		Client:     client,
 	})
@@ -129,11 +130,11 @@ func (l *configLoader) loadRemote(text string) error {
 	// The text must parse on its own, because an unbalanced brace could close the module.
 	sources := map[string][]byte{remoteName: []byte(text)}
 	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 {
-		return redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
+		return l.cfg.Files.redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
 	}
 
 	if err := l.pipeline.Load(withRemote(l.sources, text)); err != nil {
-		return redactLoadError(err)
+		return l.cfg.Files.redactLoadError(err)
 	}
 
 	l.remoteText = text
@@ -155,11 +156,11 @@ func (l *configLoader) loadWithRemote(sources map[string][]byte) error {
 	}
 
 	l.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped",
-		"err", redactLoadError(err))
+		"err", l.cfg.Files.redactLoadError(err))
 	l.conflicts.Raise(condition.Condition{
 		Code:     condition.InputUnreadable,
 		Endpoint: "the remote configuration",
-		Detail:   "it conflicts with the local one, and was stopped: " + redactLoadError(err).Error(),
+		Detail:   "it conflicts with the local one, and was stopped: " + l.cfg.Files.redactLoadError(err).Error(),
 	})
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
@@ -114,7 +115,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 	n := report.Node{
 		Name:       d.name,
 		Addr:       d.listener.Addr(),
-		Version:    currentBuild().Version,
+		Version:    build.Current().Version,
 		State:      "participant",
 		Stage:      "serving",
 		Started:    d.started,

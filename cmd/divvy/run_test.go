@@ -9,7 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // A lineWaiter is a log in which a test waits for lines.
@@ -41,7 +40,7 @@ func TestSignalsReloadAndStop(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		code <- execute([]string{"run", "--server.http.listen-addr=127.0.0.1:0", "--storage.path=" + dir, dir},
-			console{in: strings.NewReader(""), out: log, err: log})
+			console{variant: testVariant(), in: strings.NewReader(""), out: log, err: log})
 	}()
 	send := func(s syscall.Signal) {
 		if err := syscall.Kill(os.Getpid(), s); err != nil {
@@ -93,7 +92,7 @@ func TestEarlyHangupReloads(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		code <- execute([]string{"run", "--server.http.listen-addr=127.0.0.1:0", "--storage.path=" + dir, dir},
-			console{in: strings.NewReader(""), out: log, err: signalling})
+			console{variant: testVariant(), in: strings.NewReader(""), out: log, err: signalling})
 	}()
 	log.awaitLine("configuration reloaded")
 	send(syscall.SIGTERM)
@@ -106,7 +105,7 @@ func TestEarlyHangupReloads(t *testing.T) {
 // The version output has the details that a bug report needs.
 func TestVersionDescribesBuild(t *testing.T) {
 	var out bytes.Buffer
-	if code := execute([]string{"--version"}, console{out: &out, err: &out}); code != 0 {
+	if code := execute([]string{"--version"}, console{variant: testVariant(), out: &out, err: &out}); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	for _, part := range []string{"divvy, version v", "commit: ", "build date: ", runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH} {
@@ -114,20 +113,4 @@ func TestVersionDescribesBuild(t *testing.T) {
 			t.Errorf("lacks %q:\n%s", part, &out)
 		}
 	}
-}
-
-// An unresponsive receiver delays shutdown by at most 30 seconds, regardless of the deadline.
-// Draining leaves time to report undelivered data.
-func TestDrainIsBounded(t *testing.T) {
-	f := func(deadline, want time.Duration) {
-		t.Helper()
-		c := Config{ShutdownDeadline: deadline}
-		if got := c.drainTimeout(); got != want {
-			t.Errorf("with a deadline of %s, drain is %s; want %s", deadline, got, want)
-		}
-	}
-	f(10*time.Minute, 30*time.Second)
-	f(40*time.Second, 30*time.Second)
-	f(20*time.Second, 18*time.Second)
-	f(time.Second, 900*time.Millisecond)
 }

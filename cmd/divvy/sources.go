@@ -77,3 +77,11 @@ func escapeGlob(dir string) string {
 	}
 	return string(out)
 }
+
+// configDir returns the directory of the configuration at path.
+func configDir(path string) string {
+	if stat, err := os.Stat(path); err == nil && stat.IsDir() {
+		return path
+	}
+	return filepath.Dir(path)
+}

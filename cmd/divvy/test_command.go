@@ -32,7 +32,7 @@ type testRunner struct {
 
 // newTestCommand returns divvy test.
 func newTestCommand(con console) *cobra.Command {
-	t := testRunner{con: con, cfg: DefaultConfig()}
+	t := testRunner{con: con, cfg: DefaultConfig(con.variant)}
 	cmd := &cobra.Command{
 		Use:   "test [flags] [PATH...]",
 		Short: "Compare the output of components with test files",
@@ -60,7 +60,7 @@ func newTestCommand(con console) *cobra.Command {
 }
 
 func (t *testRunner) runAll(ctx context.Context, paths []string) error {
-	if err := t.cfg.compat.validate(); err != nil {
+	if err := t.cfg.Files.validate(); err != nil {
 		return err
 	}
 

@@ -12,7 +12,7 @@ import (
 
 func TestExamplesPassTheirTests(t *testing.T) {
 	var out bytes.Buffer
-	if execute([]string{"test", "../../examples"}, console{out: &out, err: &out}) != 0 {
+	if execute([]string{"test", "../../examples"}, console{variant: testVariant(), out: &out, err: &out}) != 0 {
 		t.Error(out.String())
 	}
 }
@@ -25,7 +25,7 @@ func FuzzSuite(f *testing.F) {
 		if err != nil {
 			return
 		}
-		got, err := trySnippet(t.Context(), snippet.Request{Rules: "stage.decolorize {}", Input: line})
+		got, err := trySnippet(t.Context(), DefaultConfig(testVariant()), snippet.Request{Rules: "stage.decolorize {}", Input: line})
 		if err != nil {
 			t.Fatal(err)
 		}

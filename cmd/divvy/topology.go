@@ -9,6 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -78,4 +79,22 @@ func (m *clusterMember) listUnlistedHosts() (hosts []string) {
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(hosts)))
+}
+
+// newTopology returns the watcher of zones, or nil without a cluster.
+func (m *clusterMember) newTopology() build.ZoneWatcher {
+	if m.node == nil {
+		return nil
+	}
+
+	node := &m.cfg.Node
+	return m.variant.NewZoneWatcher(build.ZoneConfig{
+		Node:     m.node,
+		Pipeline: m.inventory.pipeline,
+		Location: owner.Location{Zone: node.Zone, Host: node.Host},
+		Locality: node.Locality,
+		HostName: hostName(),
+		IsInPod:  isInPod(),
+		Log:      m.log,
+	})
 }

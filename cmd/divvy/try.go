@@ -16,7 +16,7 @@ import (
 
 // newTryCommand returns divvy try.
 func newTryCommand(con console) *cobra.Command {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(con.variant)
 	var in sandbox.Input
 	var labelText string
 	var isQuiet bool
@@ -81,7 +81,7 @@ func completeRunnable(cfg Config, args []string) []string {
 		return nil
 	}
 
-	c, err := loadOffline(console{out: io.Discard, err: io.Discard}, cfg, args[0], nil)
+	c, err := loadOffline(console{variant: cfg.Variant, out: io.Discard, err: io.Discard}, cfg, args[0], nil)
 	if err != nil {
 		return nil
 	}
@@ -126,11 +126,11 @@ type offlineConfig struct {
 
 // loadOffline reports the errors of the configuration as divvy validate does.
 func loadOffline(con console, cfg Config, path string, fetched map[string]sandbox.Fetched) (c offlineConfig, err error) {
-	if err := cfg.compat.validate(); err != nil {
+	if err := cfg.Files.validate(); err != nil {
 		return c, err
 	}
 
-	sources, from, err := cfg.readConfig(path)
+	sources, from, err := cfg.Files.readConfig(path)
 	if err != nil {
 		return c, reportErrors(con, path, nil, err)
 	}

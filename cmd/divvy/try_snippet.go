@@ -14,11 +14,8 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
-	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/internal/web/snippet"
-	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
 // Templates and OTTL can use any amount of time and memory, and the page Try rules accepts them from
@@ -88,26 +85,6 @@ func startSnippet(ctx context.Context, r snippet.Request) (string, error) {
 		snippetCPUTime, snippetMemory>>20)
 }
 
-// newSnippetCommand returns the command of the child process.
-func newSnippetCommand(con console) *cobra.Command {
-	return &cobra.Command{
-		Use:    snippetCommand,
-		Hidden: true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var r snippet.Request
-			limitErr := limitOwnResources()
-			decodeErr := json.NewDecoder(con.in).Decode(&r)
-			if err := errors.Join(limitErr, decodeErr); err != nil {
-				return err
-			}
-
-			text, err := trySnippet(cmd.Context(), r)
-			fmt.Fprint(con.out, strings.ToValidUTF8(text[:min(len(text), snippetOutput)], ""))
-			return err
-		},
-	}
-}
-
 // limitOwnResources sets limits that hold even if the parent is killed.
 func limitOwnResources() error {
 	seconds := uint64(snippetCPUTime / time.Second)
@@ -127,19 +104,4 @@ func limitOwnResources() error {
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	limit := status.VmData + snippetMemory
 	return syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: limit, Max: limit})
-}
-
-func trySnippet(ctx context.Context, r snippet.Request) (string, error) {
-	id, text, err := snippet.BuildConfig(r)
-	if err != nil {
-		return "", err
-	}
-
-	config, err := sandbox.Load(describeLanguage(".", DefaultConfig()), map[string][]byte{"rules": []byte(text)}, nil)
-	if found := extractDiagnostics(err); len(found) > 0 {
-		return "", fmt.Errorf("line %d: %s", found[0].StartPos.Line, found[0].Message)
-	}
-
-	lset, _ := rules.Labels(r.Labels) // the page reports the error
-	return tryInput(ctx, config, sandbox.Input{Component: id, Labels: lset, Text: r.Input}, true)
 }

@@ -1,19 +1,19 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/internal/editor/help"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
 // newValidateCommand returns divvy validate.
 func newValidateCommand(con console) *cobra.Command {
-	cfg := DefaultConfig()
+	cfg := DefaultConfig(con.variant)
 	var asJSON bool
 	var locations []string
 	cmd := &cobra.Command{
@@ -26,11 +26,11 @@ func newValidateCommand(con console) *cobra.Command {
 			"they cause warnings, as do arguments without effect, and the exit code stays 0.",
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := cfg.selectConfig(cmd, args, locations)
+			path, err := cfg.Files.selectConfig(cmd, args, locations)
 			if err != nil {
 				return err
 			}
-			if err := cfg.compat.validate(); err != nil {
+			if err := cfg.Files.validate(); err != nil {
 				return err
 			}
 
@@ -67,7 +67,7 @@ func addRunFlags(cmd *cobra.Command, cfg *Config, names ...string) {
 
 // describeLanguage returns the settings for evaluating the configuration at path without running it.
 func describeLanguage(path string, cfg Config) pipeline.Config {
-	return pipeline.Config{Kinds: components.All(), Blocks: newNopBlocks(), Level: cfg.Stability, Path: configDir(path)}
+	return cfg.Files.describe(configDir(path), cfg.Stability)
 }
 
 // checkSources returns the errors of a configuration, or its warnings.
@@ -79,8 +79,8 @@ func checkSources(path string, cfg Config, sources map[string][]byte) (warnings 
 
 // validate checks the configuration at path.
 func validate(path string, cfg Config, con console) error {
-	name := cfg.merged.describe(path)
-	sources, from, err := cfg.readConfig(path)
+	name := cfg.Files.merged.describe(path)
+	sources, from, err := cfg.Files.readConfig(path)
 	if err != nil {
 		return reportErrors(con, name, nil, err)
 	}
@@ -94,7 +94,7 @@ func validate(path string, cfg Config, con console) error {
 	}
 
 	if warnings != nil {
-		fmt.Fprintln(con.err, renderErrors(sources, from.mapErrorPositions(warnings)))
+		fmt.Fprintln(con.err, con.language().renderErrors(sources, from.mapErrorPositions(warnings)))
 		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n",
 			name)
 		return nil
@@ -102,4 +102,15 @@ func validate(path string, cfg Config, con console) error {
 
 	fmt.Fprintf(con.out, "%s is valid.\n", name)
 	return nil
+}
+
+// reportErrors prints the errors of the configuration at path, and their number, and returns err
+// joined with errReported. An error without diagnostics is returned unchanged.
+func reportErrors(con console, path string, sources map[string][]byte, err error) error {
+	if len(extractDiagnostics(err)) == 0 {
+		return err
+	}
+	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n",
+		con.language().renderErrors(sources, err), con.language().formatDocHints(sources, err), path, formatErrorCount(err))
+	return errors.Join(errReported, err)
 }

@@ -27,7 +27,7 @@ type diagnostic struct {
 // validateAsJSON checks the configuration at path, and prints the result as JSON.
 func validateAsJSON(path string, cfg Config, con console) error {
 	var warnings *pipeline.Problems
-	sources, from, err := cfg.readConfig(path)
+	sources, from, err := cfg.Files.readConfig(path)
 	if err == nil {
 		if from != nil {
 			from.writeNotes(con.err)

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -41,45 +38,6 @@ func parseWatchVariable(value string) (bool, error) {
 		return false, fmt.Errorf("$%s is %q; use true or false", watchVariable, value)
 	}
 	return watch, nil
-}
-
-// A snapshot is the result of reading the files of the configuration, before any conversion.
-type snapshot struct {
-	files map[string][]byte
-	err   error
-
-	mustHaveText bool // loading fails if all files are blank
-}
-
-func (s snapshot) equals(other snapshot) bool {
-	return maps.EqualFunc(s.files, other.files, bytes.Equal) && fmt.Sprint(s.err) == fmt.Sprint(other.err)
-}
-
-// hasText reports whether a file exists and is not blank.
-func (s snapshot) hasText(name string) bool { return len(bytes.TrimSpace(s.files[name])) > 0 }
-
-// lacksFileOf reports whether a file that has text in other is blank or missing in s.
-func (s snapshot) lacksFileOf(other snapshot) bool {
-	for name := range other.files {
-		if other.hasText(name) && !s.hasText(name) {
-			return true
-		}
-	}
-	return false
-}
-
-// validate returns the reason why s must not be loaded, or nil.
-func (s snapshot) validate() error {
-	if s.err != nil || !s.mustHaveText {
-		return s.err
-	}
-
-	for name := range s.files {
-		if s.hasText(name) {
-			return nil
-		}
-	}
-	return errors.New("the configuration is empty; to stop all components, reload it with SIGHUP or /-/reload")
 }
 
 // A configWatcher reloads the configuration when its files differ from those of the latest load,
@@ -127,8 +85,8 @@ func (w configWatcher) awaitSettled(ctx context.Context, s snapshot) bool {
 // watchConfig reloads the configuration after each change of its files, until ctx is done.
 func (c *Collector) watchConfig(ctx context.Context) {
 	cfg := local.Config{Every: watchInterval, Log: c.log}
-	for _, path := range c.cfg.merged.listNames(c.path) {
-		if _, isInline := c.cfg.merged.inline[path]; isInline {
+	for _, path := range c.cfg.Files.merged.listNames(c.path) {
+		if _, isInline := c.cfg.Files.merged.inline[path]; isInline {
 			continue
 		}
 

@@ -120,9 +120,9 @@ func TestWatchReloadsAMergedFile(t *testing.T) {
 	const base = `{receivers: {nop: }, exporters: {debug: },
   service: {telemetry: {metrics: {level: none}}, pipelines: {logs: {receivers: [nop], exporters: [debug]}}}}`
 	c := startCollector(t, base, func(cfg *Config) {
-		cfg.compat.format = "otelcol"
+		cfg.Files.format = "otelcol"
 		cfg.Stability = component.Experimental
-		cfg.merged.overlays = []string{overlay}
+		cfg.Files.merged.overlays = []string{overlay}
 	})
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

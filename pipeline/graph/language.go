@@ -16,6 +16,7 @@ type Language struct {
 	kinds   map[string]component.Kind
 	imports map[string]component.Kind
 	blocks  map[string]component.Kind
+	omitted []string
 	level   component.Stability
 }
 
@@ -24,6 +25,7 @@ type Words struct {
 	Kinds   []component.Kind    // components
 	Imports []component.Kind    // import blocks; named import.…
 	Blocks  []component.Kind    // global configuration blocks; only Name and Arguments are used
+	Omitted []string            // blocks of the standard build that this build lacks
 	Level   component.Stability // minimum stability level
 }
 
@@ -37,7 +39,13 @@ func NewLanguage(w Words) *Language {
 		return byName
 	}
 
-	return &Language{kinds: index(w.Kinds), imports: index(w.Imports), blocks: index(w.Blocks), level: w.Level}
+	return &Language{
+		kinds:   index(w.Kinds),
+		imports: index(w.Imports),
+		blocks:  index(w.Blocks),
+		omitted: w.Omitted,
+		level:   w.Level,
+	}
 }
 
 // Arguments of the blocks that the language itself defines.

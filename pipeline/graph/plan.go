@@ -247,6 +247,8 @@ func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	})
 
 	switch {
+	case slices.Contains(p.omitted, name):
+		p.errorAtHeader(b, "this build lacks %s; the standard build, divvy, has it", name)
 	case hint != "":
 		p.errorAtHeader(b, "unknown component %q%s", name, hint)
 	case !strings.Contains(name, "."):

@@ -1,6 +1,4 @@
-//go:build !demo
-
-package main
+package standard
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package main
+package build
 
 import (
 	"cmp"
@@ -18,8 +18,7 @@ import (
 // used, because it is v0.0.0 in a clone without tags.
 const sourceVersion = "v0.6.0"
 
-// Set by make build through the linker: -X main.version=v1.2.3, -X main.commit,
-// -X main.date. They are never written, so they are constants in all but name.
+// Set by make build through the linker. They are never written, so they are constants in all but name.
 var (
 	version string
 	commit  string
@@ -35,23 +34,23 @@ var (
 //go:linkname constants github.com/grafana/alloy/syntax/internal/stdlib.constants
 var constants map[string]string
 
-// init sets the version for User-Agent headers and for configurations, where it begins with v.
+// PublishVersion sets the version for User-Agent headers and for configurations, where it begins with v.
 // After go install, the linker has set neither.
-func init() {
-	b := currentBuild()
+func PublishVersion() {
+	b := Current()
 	library.Version = b.Version
 	constants["version"] = "v" + strings.TrimPrefix(b.Version, "v")
 }
 
-// A buildInfo describes the source and toolchain of this binary.
-type buildInfo struct {
+// An Info describes the source and toolchain of this binary.
+type Info struct {
 	Version, Commit, Date, Go, Platform string
 }
 
-// currentBuild returns the values set by the linker, falling back to sourceVersion and the build
+// Current returns the values set by the linker, falling back to sourceVersion and the build
 // information of the Go toolchain.
-func currentBuild() buildInfo {
-	b := buildInfo{Version: version, Commit: commit, Date: date}
+func Current() Info {
+	b := Info{Version: version, Commit: commit, Date: date}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
@@ -64,7 +63,7 @@ func currentBuild() buildInfo {
 var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+|$)`)
 
 // fillFrom returns b with its empty fields filled from info.
-func (b buildInfo) fillFrom(info *debug.BuildInfo) buildInfo {
+func (b Info) fillFrom(info *debug.BuildInfo) Info {
 	fill := func(s *string, values ...string) { *s = cmp.Or(append([]string{*s}, values...)...) }
 
 	for _, s := range info.Settings {
@@ -93,13 +92,13 @@ func (b buildInfo) fillFrom(info *debug.BuildInfo) buildInfo {
 }
 
 // String returns the text of divvy --version.
-func (b buildInfo) String() string {
+func (b Info) String() string {
 	return fmt.Sprintf("divvy, version %s (commit: %s)\n  build date:  %s\n  go version:  %s\n  platform:    %s",
 		b.Version, b.Commit, b.Date, b.Go, b.Platform)
 }
 
-// newMetric returns divvy_build_info.
-func (b buildInfo) newMetric() prometheus.Collector {
+// NewMetric returns divvy_build_info.
+func (b Info) NewMetric() prometheus.Collector {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "divvy_build_info",
 		Help: "Always 1; the labels describe the build of divvy.",
@@ -115,8 +114,8 @@ func (b buildInfo) newMetric() prometheus.Collector {
 	return g
 }
 
-// bundleFields returns b by the names that a support bundle uses.
-func (b buildInfo) bundleFields() map[string]string {
+// BundleFields returns b by the names that a support bundle uses.
+func (b Info) BundleFields() map[string]string {
 	return map[string]string{
 		"version": b.Version, "commit": b.Commit, "date": b.Date, "go": b.Go, "platform": b.Platform,
 	}

@@ -1,5 +1,0 @@
-//go:build !demo
-
-package main
-
-const isDemoBuild = false

@@ -1,0 +1,63 @@
+// Package build describes this binary: its version, and the parts that it links.
+package build
+
+import (
+	"context"
+	"io"
+	"log/slog"
+
+	"github.com/divvy-collector/divvy/fleet/member"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+// A Variant holds the parts in which the builds of divvy differ. The node and the commands import no
+// large library themselves, so a binary links only those of its Variant.
+type Variant struct {
+	Kinds []component.Kind // the component types
+
+	// PeerProviders are the providers of --cluster.discover-peers that package lookup lacks.
+	PeerProviders map[string]lookup.Provider
+
+	// ListEndpoints is lookup.Config.Endpoints in a pod. It may be nil.
+	ListEndpoints func(context.Context, lookup.EndpointsKey) ([]string, error)
+
+	// NewZoneWatcher returns the ZoneWatcher of a member of a cluster.
+	NewZoneWatcher func(ZoneConfig) ZoneWatcher
+
+	// RedirectLog replaces the global loggers of libraries.
+	RedirectLog func(*slog.Logger)
+
+	// ServeEditor runs the language server until its input ends.
+	ServeEditor func(EditorConfig) error
+}
+
+// A ZoneWatcher finds the zones of the Kubernetes nodes: see topology.Watcher.
+type ZoneWatcher interface {
+	Run(context.Context)
+	Location() owner.Location
+	IsSettled() bool
+	IsDeleted(host owner.Key) bool
+	Problem() error
+}
+
+// ZoneConfig configures a ZoneWatcher.
+type ZoneConfig struct {
+	Node     *member.Node
+	Pipeline *pipeline.Pipeline // its components name the API server
+	Location owner.Location     // from the flags
+	Locality owner.Locality
+	HostName string // of the machine or the pod
+	IsInPod  bool
+	Log      *slog.Logger
+}
+
+// EditorConfig configures the language server.
+type EditorConfig struct {
+	Language pipeline.Config
+	Format   func(name string, text []byte) ([]byte, error)
+	In       io.Reader
+	Out      io.Writer
+}
