@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/lookup"
@@ -253,7 +254,7 @@ func (c *ClusterConfig) validatePeers() []error {
 
 	var errs []error
 	if err := c.Peers.Validate(); err != nil {
-		for _, e := range flattenErrors(err) {
+		for _, e := range configfile.FlattenErrors(err) {
 			errs = append(errs, fmt.Errorf("--cluster.%s: %w", flag, e))
 		}
 	}

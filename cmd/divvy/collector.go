@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -163,7 +164,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 	c.sweeper = c.newSweeper(kinds)
 	c.pipeline = pipeline.New(pipeline.Config{
 		Kinds:            kinds,
-		Omitted:          c.cfg.Files.listOmitted(),
+		Omitted:          c.cfg.Files.ListOmitted(),
 		Blocks:           blocks,
 		Level:            c.cfg.Stability,
 		Env:              env,
@@ -172,7 +173,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		SendMessage:      c.cluster.sendMessageFunc(),
 		HandOver:         c.cluster.shareBacklogs(),
 		Ask:              c.cluster.connectComponents(),
-		Path:             configDir(c.path),
+		Path:             configfile.Dir(c.path),
 		ClusterName:      c.cfg.Cluster.Node.Cluster,
 		ShutdownDeadline: c.cfg.ShutdownDeadline,
 	})
@@ -219,7 +220,7 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 			Refused: c.cfg.HTTP.BundleRefused,
 			Build:   build.Current().BundleFields(),
 			Flags:   c.cfg.flagValues(),
-			Types:   c.cfg.Files.secretTypes,
+			Types:   c.cfg.Files.SecretTypes,
 			Sources: c.loader.loadedSources,
 			TeeLog:  c.output.Tee,
 		},
@@ -259,18 +260,18 @@ func (c *Collector) Load() error { return c.loader.load(c.loader.readSnapshot) }
 func (c *Collector) reload() error { return c.reloadFrom(c.loader.readSnapshot) }
 
 // reloadSnapshot is reload for files that have been read already.
-func (c *Collector) reloadSnapshot(s snapshot) error {
-	return c.reloadFrom(func() snapshot { return s })
+func (c *Collector) reloadSnapshot(s configfile.Snapshot) error {
+	return c.reloadFrom(func() configfile.Snapshot { return s })
 }
 
 // reloadFrom loads the files that read returns, and logs the result.
-func (c *Collector) reloadFrom(read func() snapshot) error {
+func (c *Collector) reloadFrom(read func() configfile.Snapshot) error {
 	c.procs.useAll()
 
 	if err := c.loader.load(read); err != nil {
 		c.log.Error("configuration not reloaded; the previous one keeps running", "path", c.path,
-			"err", string(web.HidePasswords([]byte(formatOneLine(err)))))
-		return c.cfg.Files.redactLoadError(err)
+			"err", string(web.HidePasswords([]byte(configfile.FormatOneLine(err)))))
+		return c.cfg.Files.RedactLoadError(err)
 	}
 
 	c.sweeper.NoteReload()

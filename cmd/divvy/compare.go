@@ -16,6 +16,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/internal/try/compare"
 	"github.com/divvy-collector/divvy/internal/try/queryapi"
@@ -80,7 +81,7 @@ func newCompareCommand(con console) *cobra.Command {
 	fs.StringSliceVar(&f.trial.Ignored, "ignore-label", nil, "`names` of labels that the receiver adds to series, or removes")
 	fs.BoolVar(&f.asJSON, "json", false, "print the report as JSON")
 	addLanguageFlags(cmd, &f.run)
-	addConfigFlag(cmd, &f.locations)
+	configfile.AddConfigFlag(cmd, &f.locations)
 	return cmd
 }
 
@@ -105,7 +106,7 @@ func (f *compareFlags) parse() (err error) {
 	return errors.Join(
 		parseReceiverFlag("--metrics-url", f.metricsURL, &f.trial.Metrics),
 		parseReceiverFlag("--logs-url", f.logsURL, &f.trial.Logs),
-		f.run.Files.validate(),
+		f.run.Files.Validate(),
 	)
 }
 
@@ -123,18 +124,18 @@ func parseReceiverFlag(flag, argument string, r *queryapi.Receiver) (err error) 
 
 // runCommand compares the data, and prints the report.
 func (f *compareFlags) runCommand(cmd *cobra.Command, args []string, con console) (compare.Verdict, error) {
-	path, err := f.run.Files.selectConfig(cmd, args, f.locations)
+	path, err := f.run.Files.SelectConfig(cmd, args, f.locations)
 	if err := errors.Join(err, f.parse()); err != nil {
 		return "", err
 	}
 
-	name := f.run.Files.merged.describe(path)
-	sources, from, err := f.run.Files.readConfig(path)
+	name := f.run.Files.Merged.Describe(path)
+	sources, from, err := f.run.Files.ReadConfig(path)
 	if err != nil {
 		return "", reportErrors(con, name, nil, err)
 	}
 	if from != nil {
-		from.writeNotes(con.err)
+		from.WriteNotes(con.err)
 	}
 
 	ctx, stop := cancelOnSignal(cmd.Context())
@@ -146,8 +147,8 @@ func (f *compareFlags) runCommand(cmd *cobra.Command, args []string, con console
 	switch {
 	case ctx.Err() != nil:
 		return "", errors.New("the comparison was interrupted")
-	case len(extractDiagnostics(err)) > 0:
-		return "", reportErrors(con, name, sources, from.mapErrorPositions(err))
+	case len(configfile.ExtractDiagnostics(err)) > 0:
+		return "", reportErrors(con, name, sources, from.MapErrorPositions(err))
 	case err != nil:
 		return "", errors.New(live.Visible(maskText(cfg.Pipeline.Secrets, err.Error())))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -17,7 +18,7 @@ import (
 // is read once, when a Collector is opened; reloadable settings are in the configuration file.
 type Config struct {
 	Variant build.Variant
-	Files   configReader
+	Files   configfile.Reader
 	HTTP    HTTPConfig
 	Cluster ClusterConfig
 
@@ -45,7 +46,7 @@ type HTTPConfig struct {
 func DefaultConfig(variant build.Variant) Config {
 	return Config{
 		Variant: variant,
-		Files:   configReader{Language: Language{Kinds: variant.Kinds, Blocks: newNopBlocks()}},
+		Files:   configfile.Reader{Language: configfile.Language{Kinds: variant.Kinds, Blocks: newNopBlocks()}},
 		HTTP: HTTPConfig{
 			ListenAddr: "127.0.0.1:12345",
 			MemoryAddr: "divvy.internal:12345",
@@ -75,7 +76,7 @@ func (c *Config) RegisterFlags(fs *pflag.FlagSet) {
 	fs.DurationVar(&c.ShutdownDeadline, "feature.component-shutdown-deadline", c.ShutdownDeadline,
 		"how long components may take to stop; for up to 30s of that time they send queued data")
 
-	c.Files.registerFlags(fs)
+	c.Files.RegisterFlags(fs)
 	c.compat.registerFlags(fs)
 	acceptWithoutEffect(fs)
 }
@@ -94,7 +95,7 @@ func (c *HTTPConfig) registerFlags(fs *pflag.FlagSet) {
 
 // Validate returns all errors in c, joined. Each error names the flag and its valid values.
 func (c *Config) Validate() error {
-	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.Files.validate(), c.compat.validate()}
+	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.Files.Validate(), c.compat.validate()}
 	if c.StoragePath == "" {
 		errs = append(errs, errors.New("--storage.path is empty; name a directory"))
 	}

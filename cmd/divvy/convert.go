@@ -8,6 +8,8 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 )
 
 // newConvertCommand returns divvy convert.
@@ -24,7 +26,7 @@ func newConvertCommand(con console) *cobra.Command {
 			"Settings without an equivalent are listed on standard error, with their line numbers.\n" +
 			"If Prometheus or divvy's components would reject the configuration, the command fails and lists all errors.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkFormat(format); err != nil {
+			if err := configfile.CheckFormat(format); err != nil {
 				return err
 			}
 			if !cmd.Flags().Changed("source-format") {
@@ -34,16 +36,16 @@ func newConvertCommand(con console) *cobra.Command {
 			if len(args)+len(locations) == 0 {
 				args = []string{"-"}
 			}
-			name, merged, err := parseLocations(args, locations)
+			name, merged, err := configfile.ParseLocations(args, locations)
 			if err != nil {
 				return err
 			}
 
-			if err := merged.applyCollectorFlags(cmd); err != nil {
+			if err := merged.ApplyCollectorFlags(cmd); err != nil {
 				return err
 			}
 
-			reader := configReader{Language: con.language(), format: format, merged: merged, bypass: bypass}
+			reader := configfile.Reader{Language: con.language(), Format: format, Merged: merged, Bypass: bypass}
 			return convertFile(sourceFile{reader, name}, output, report, con)
 		},
 	}
@@ -55,20 +57,20 @@ func newConvertCommand(con console) *cobra.Command {
 	fs.StringVarP(&output, "output", "o", "", "write the result into this file")
 	fs.StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
 	fs.BoolVarP(&bypass, "bypass-errors", "b", false, "convert despite errors, omitting the invalid rules and blocks")
-	addConfigFlag(cmd, &locations)
+	configfile.AddConfigFlag(cmd, &locations)
 	return cmd
 }
 
 // A sourceFile is a file to convert, with those that are merged into it.
 type sourceFile struct {
-	reader configReader
+	reader configfile.Reader
 	name   string
 }
 
 // convertFile converts a file ("-" for con.in) into the file output, or onto con.out.
 func convertFile(from sourceFile, output, report string, con console) error {
 	files := map[string][]byte{}
-	for _, name := range from.reader.merged.listNames(from.name) {
+	for _, name := range from.reader.Merged.ListNames(from.name) {
 		if isSameFile(name, output) || isSameFile(name, report) {
 			return fmt.Errorf("the output would replace the input %s; write to another file", name)
 		}
@@ -80,23 +82,23 @@ func convertFile(from sourceFile, output, report string, con console) error {
 		files[name] = content
 	}
 
-	from.reader.format = cmp.Or(from.reader.format, detectFormat(from.name, files))
-	if count := len(from.reader.merged.overlays) + 1; count > 1 && from.reader.format != "otelcol" {
+	from.reader.Format = cmp.Or(from.reader.Format, configfile.DetectFormat(from.name, files))
+	if count := len(from.reader.Merged.Overlays) + 1; count > 1 && from.reader.Format != "otelcol" {
 		return fmt.Errorf("divvy convert takes one FILE, got %d; only files of the format otelcol are merged", count)
 	}
 
-	f, err := from.reader.convert(from.name, files)
+	f, err := from.reader.Convert(from.name, files)
 	if err != nil {
 		if report != "" {
 			_ = os.WriteFile(report, []byte(err.Error()+"\n"), 0o600) // the command fails in any case
 		}
-		return reportErrors(con, from.reader.merged.describe(from.name), nil, err)
+		return reportErrors(con, from.reader.Merged.Describe(from.name), nil, err)
 	}
 
-	f.writeNotes(con.err)
+	f.WriteNotes(con.err)
 	if report != "" {
 		var notes bytes.Buffer
-		f.writeNotes(&notes)
+		f.WriteNotes(&notes)
 		if err := os.WriteFile(report, notes.Bytes(), 0o600); err != nil {
 			return err
 		}
@@ -114,7 +116,7 @@ func convertFile(from sourceFile, output, report string, con console) error {
 
 // readPart returns the content of one part of the configuration. The name "-" stands for stdin.
 func (s sourceFile) readPart(name string, stdin io.Reader) ([]byte, error) {
-	if content, isInline := s.reader.merged.inline[name]; isInline {
+	if content, isInline := s.reader.Merged.Inline[name]; isInline {
 		return content, nil
 	}
 	if name == "-" {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -34,7 +35,7 @@ func newFleetCommand(con console) *cobra.Command {
 
 // hashConfigAt returns the hash of the configuration in a file or a directory.
 func hashConfigAt(path string) (string, error) {
-	sources, err := readSources(path)
+	sources, err := configfile.ReadSources(path)
 	if err != nil {
 		return "", err
 	}

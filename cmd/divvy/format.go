@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -88,7 +89,7 @@ func readFormatInput(name string, stdin io.Reader) ([]byte, error) {
 		return io.ReadAll(stdin)
 	}
 
-	stat, err := statSource(name)
+	stat, err := configfile.StatSource(name)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -33,49 +34,49 @@ type configLoader struct {
 	status    loadStatus
 	conflicts condition.Set // of the remote configuration with the local one
 
-	mu         sync.Mutex        // guards the fields below and serialises loads
-	sources    map[string][]byte // files of the running configuration
-	attempted  snapshot          // files of the latest load
-	remoteText string            // from the remotecfg server; it runs unless conflicts has a condition
+	mu         sync.Mutex          // guards the fields below and serialises loads
+	sources    map[string][]byte   // files of the running configuration
+	attempted  configfile.Snapshot // files of the latest load
+	remoteText string              // from the remotecfg server; it runs unless conflicts has a condition
 }
 
 // readSnapshot reads the files of the local configuration.
-func (l *configLoader) readSnapshot() snapshot { return l.cfg.Files.readSnapshot(l.path) }
+func (l *configLoader) readSnapshot() configfile.Snapshot { return l.cfg.Files.ReadSnapshot(l.path) }
 
 // lastAttempt returns the files of the latest load, which may have failed.
-func (l *configLoader) lastAttempt() snapshot {
+func (l *configLoader) lastAttempt() configfile.Snapshot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.attempted
 }
 
 // load implements Collector.Load for the files that read returns.
-func (l *configLoader) load(read func() snapshot) (err error) {
+func (l *configLoader) load(read func() configfile.Snapshot) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer func() { l.status.recordLoad(time.Now(), err) }()
 
 	l.attempted = read()
-	sources, from, err := l.cfg.Files.convertSnapshot(l.path, l.attempted)
+	sources, from, err := l.cfg.Files.ConvertSnapshot(l.path, l.attempted)
 	if err != nil {
 		l.output.flushWarnings()
-		if extractDiagnostics(err) != nil {
-			return renderedError{err: err, text: l.cfg.Files.renderErrors(nil, err)}
+		if configfile.ExtractDiagnostics(err) != nil {
+			return configfile.RenderedError{Err: err, Text: l.cfg.Files.RenderErrors(nil, err)}
 		}
 		return err
 	}
 	if from != nil {
 		for _, n := range from.Notes {
 			l.log.Warn("the configuration was converted with a difference",
-				"file", from.nameFileOf(n), "line", n.Line, "difference", n.Text)
+				"file", from.NameFileOf(n), "line", n.Line, "difference", n.Text)
 		}
 	}
 
 	if err := l.loadWithRemote(sources); err != nil {
-		err = from.mapErrorPositions(err)
+		err = from.MapErrorPositions(err)
 		l.output.flushWarnings()
-		masked := l.output.secrets.Mask([]byte(l.cfg.Files.renderErrors(sources, err)))
-		return renderedError{err: err, text: string(masked) + l.cfg.Files.formatDocHints(sources, err)}
+		masked := l.output.secrets.Mask([]byte(l.cfg.Files.RenderErrors(sources, err)))
+		return configfile.RenderedError{Err: err, Text: string(masked) + l.cfg.Files.FormatDocHints(sources, err)}
 	}
 
 	l.sources = sources
@@ -123,7 +124,7 @@ func (l *configLoader) describeConfig() report.Configuration {
 }
 
 func (l *configLoader) readConfigText() configdiff.Block {
-	return l.cfg.Files.parseMasked(l.loadedSources(), l.output.secrets)
+	return l.cfg.Files.ParseMasked(l.loadedSources(), l.output.secrets)
 }
 
 // A loadStatus records the results of configuration loads. It is safe for concurrent use.
@@ -136,7 +137,7 @@ type loadStatus struct {
 
 func (l *loadStatus) recordLoad(now time.Time, err error) {
 	if err != nil {
-		err = errorText(web.HidePasswords([]byte(formatOneLine(err))))
+		err = errorText(web.HidePasswords([]byte(configfile.FormatOneLine(err))))
 	}
 
 	l.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/cmd/standard"
 )
 
@@ -33,7 +34,7 @@ type console struct {
 	out, err io.Writer
 }
 
-func (c console) language() Language { return DefaultConfig(c.variant).Files.Language }
+func (c console) language() configfile.Language { return DefaultConfig(c.variant).Files.Language }
 
 // execute runs one command line and returns the exit code: 0 on success and 1 on failure, unless
 // the command defines further codes. Errors are written to con.err.
@@ -54,10 +55,10 @@ func execute(args []string, con console) int {
 		code = 0
 	}
 
-	if err == nil || errors.Is(err, errReported) {
+	if err == nil || errors.Is(err, configfile.ErrReported) {
 		return code
 	}
-	for _, e := range flattenErrors(err) {
+	for _, e := range configfile.FlattenErrors(err) {
 		fmt.Fprintf(con.err, "Error: %s\n", strings.TrimSuffix(e.Error(), "\n"))
 	}
 	return code

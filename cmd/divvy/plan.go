@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
@@ -17,14 +18,14 @@ import (
 // evaluateForPlan evaluates a new configuration with the targets of the running one.
 func evaluateForPlan(con console, cfg Config, path string, running plan.State) (plan.Model, error) {
 	config, err := loadOffline(con, cfg, path, running.ListFetched())
-	if errors.Is(err, errReported) {
+	if errors.Is(err, configfile.ErrReported) {
 		return plan.Model{}, errors.New("the new configuration is invalid")
 	}
 	if err != nil {
 		return plan.Model{}, err
 	}
 
-	model := plan.DescribeConfig(cfg.Files.parseMasked(config.sources, config.secrets), config.Config)
+	model := plan.DescribeConfig(cfg.Files.ParseMasked(config.sources, config.secrets), config.Config)
 	model.Fingerprints = pipeline.ComputeFingerprints(config.sources)
 	model.Checksums = plan.SumSecrets(configdiff.Parse(config.sources), model.Text)
 	model.Baseline = evaluateBaseline(cfg, path, running, unmaskUnchanged(running, model, config.sources))

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 )
 
 // runProcess runs the configuration at path until a signal stops it.
@@ -50,11 +51,11 @@ func runProcess(ctx context.Context, cfg Config, path string, stderr io.Writer) 
 
 	if err := c.Load(); err != nil {
 		// A read failure is a plain error; errors in the configuration are shown with their lines.
-		if len(extractDiagnostics(err)) == 0 {
+		if len(configfile.ExtractDiagnostics(err)) == 0 {
 			return err
 		}
-		fmt.Fprintf(stderr, "%s\ndivvy has not started: %s has %s.\n", err, cfg.Files.merged.describe(path), formatErrorCount(err))
-		return errReported
+		fmt.Fprintf(stderr, "%s\ndivvy has not started: %s has %s.\n", err, cfg.Files.Merged.Describe(path), configfile.FormatErrorCount(err))
+		return configfile.ErrReported
 	}
 
 	var background sync.WaitGroup

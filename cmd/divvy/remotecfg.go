@@ -130,11 +130,11 @@ func (l *configLoader) loadRemote(text string) error {
 	// The text must parse on its own, because an unbalanced brace could close the module.
 	sources := map[string][]byte{remoteName: []byte(text)}
 	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 {
-		return l.cfg.Files.redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
+		return l.cfg.Files.RedactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
 	}
 
 	if err := l.pipeline.Load(withRemote(l.sources, text)); err != nil {
-		return l.cfg.Files.redactLoadError(err)
+		return l.cfg.Files.RedactLoadError(err)
 	}
 
 	l.remoteText = text
@@ -156,11 +156,11 @@ func (l *configLoader) loadWithRemote(sources map[string][]byte) error {
 	}
 
 	l.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped",
-		"err", l.cfg.Files.redactLoadError(err))
+		"err", l.cfg.Files.RedactLoadError(err))
 	l.conflicts.Raise(condition.Condition{
 		Code:     condition.InputUnreadable,
 		Endpoint: "the remote configuration",
-		Detail:   "it conflicts with the local one, and was stopped: " + l.cfg.Files.redactLoadError(err).Error(),
+		Detail:   "it conflicts with the local one, and was stopped: " + l.cfg.Files.RedactLoadError(err).Error(),
 	})
 	return nil
 }

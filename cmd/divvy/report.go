@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
@@ -264,7 +265,7 @@ func (inv *inventory) listConditions() []condition.Condition {
 				Code:      code,
 				Component: s.ID,
 				Since:     cmp.Or(s.UnhealthySince, s.Health.Since),
-				Detail:    formatOneLine(errorText(s.Health.Message)),
+				Detail:    configfile.FormatOneLine(errorText(s.Health.Message)),
 				Extent:    s.Health.Extent,
 			})
 		}

@@ -4,6 +4,8 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 )
 
 // newRunCommand returns divvy run.
@@ -14,11 +16,11 @@ func newRunCommand(con console) *cobra.Command {
 		Use:   "run [flags] PATH...",
 		Short: "Run a configuration",
 		Long: "Run the configuration in PATH: a file, or a directory whose *.alloy files are read together.\n" +
-			mergeHelp +
+			configfile.MergeHelp +
 			"SIGHUP reads the configuration again. SIGINT and SIGTERM stop; a second one stops at once.",
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := cfg.Files.selectConfig(cmd, args, locations)
+			path, err := cfg.Files.SelectConfig(cmd, args, locations)
 			if err != nil {
 				return err
 			}
@@ -35,6 +37,6 @@ func newRunCommand(con console) *cobra.Command {
 		},
 	}
 	cfg.RegisterFlags(cmd.Flags())
-	addConfigFlag(cmd, &locations)
+	configfile.AddConfigFlag(cmd, &locations)
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/web/ui/rules"
@@ -41,7 +42,7 @@ func trySnippet(ctx context.Context, cfg Config, r snippet.Request) (string, err
 	}
 
 	config, err := sandbox.Load(describeLanguage(".", cfg), map[string][]byte{"rules": []byte(text)}, nil)
-	if found := extractDiagnostics(err); len(found) > 0 {
+	if found := configfile.ExtractDiagnostics(err); len(found) > 0 {
 		return "", fmt.Errorf("line %d: %s", found[0].StartPos.Line, found[0].Message)
 	}
 

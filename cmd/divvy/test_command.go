@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/try/results"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/local/text"
@@ -60,7 +61,7 @@ func newTestCommand(con console) *cobra.Command {
 }
 
 func (t *testRunner) runAll(ctx context.Context, paths []string) error {
-	if err := t.cfg.Files.validate(); err != nil {
+	if err := t.cfg.Files.Validate(); err != nil {
 		return err
 	}
 
@@ -83,7 +84,7 @@ func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 		return err
 	}
 	if t.results.Failed > 0 {
-		return errReported
+		return configfile.ErrReported
 	}
 	return nil
 }
@@ -220,8 +221,8 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 	}
 
 	config, err := loadOffline(t.con, t.cfg, findConfig(file, suite), nil)
-	if errors.Is(err, errReported) {
-		return fmt.Errorf("its configuration is invalid: %s", formatOneLine(err))
+	if errors.Is(err, configfile.ErrReported) {
+		return fmt.Errorf("its configuration is invalid: %s", configfile.FormatOneLine(err))
 	}
 	if err != nil {
 		return err

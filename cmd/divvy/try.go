@@ -126,11 +126,11 @@ type offlineConfig struct {
 
 // loadOffline reports the errors of the configuration as divvy validate does.
 func loadOffline(con console, cfg Config, path string, fetched map[string]sandbox.Fetched) (c offlineConfig, err error) {
-	if err := cfg.Files.validate(); err != nil {
+	if err := cfg.Files.Validate(); err != nil {
 		return c, err
 	}
 
-	sources, from, err := cfg.Files.readConfig(path)
+	sources, from, err := cfg.Files.ReadConfig(path)
 	if err != nil {
 		return c, reportErrors(con, path, nil, err)
 	}
@@ -139,7 +139,7 @@ func loadOffline(con console, cfg Config, path string, fetched map[string]sandbo
 	language.Secrets = redact.NewSet()
 	config, err := sandbox.Load(language, sources, fetched)
 	if err != nil {
-		return c, reportErrors(con, path, sources, from.mapErrorPositions(err))
+		return c, reportErrors(con, path, sources, from.MapErrorPositions(err))
 	}
 
 	for _, found := range config.Components {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/editor/help"
 	"github.com/divvy-collector/divvy/pipeline"
 )
@@ -20,17 +21,17 @@ func newValidateCommand(con console) *cobra.Command {
 		Use:   "validate [flags] PATH...",
 		Short: "Check a configuration for errors",
 		Long: "Check the configuration in PATH, a file or a directory of *.alloy files, without running it.\n" +
-			mergeHelp +
+			configfile.MergeHelp +
 			"Every error is shown with its line; the exit code is then 1.\n" +
 			"Files, modules and environment variables that are missing here may exist where divvy runs;\n" +
 			"they cause warnings, as do arguments without effect, and the exit code stays 0.",
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := cfg.Files.selectConfig(cmd, args, locations)
+			path, err := cfg.Files.SelectConfig(cmd, args, locations)
 			if err != nil {
 				return err
 			}
-			if err := cfg.Files.validate(); err != nil {
+			if err := cfg.Files.Validate(); err != nil {
 				return err
 			}
 
@@ -43,7 +44,7 @@ func newValidateCommand(con console) *cobra.Command {
 
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the errors and warnings as JSON")
 	addLanguageFlags(cmd, &cfg)
-	addConfigFlag(cmd, &locations)
+	configfile.AddConfigFlag(cmd, &locations)
 	return cmd
 }
 
@@ -67,7 +68,7 @@ func addRunFlags(cmd *cobra.Command, cfg *Config, names ...string) {
 
 // describeLanguage returns the settings for evaluating the configuration at path without running it.
 func describeLanguage(path string, cfg Config) pipeline.Config {
-	return cfg.Files.describe(configDir(path), cfg.Stability)
+	return cfg.Files.Describe(configfile.Dir(path), cfg.Stability)
 }
 
 // checkSources returns the errors of a configuration, or its warnings.
@@ -79,22 +80,22 @@ func checkSources(path string, cfg Config, sources map[string][]byte) (warnings 
 
 // validate checks the configuration at path.
 func validate(path string, cfg Config, con console) error {
-	name := cfg.Files.merged.describe(path)
-	sources, from, err := cfg.Files.readConfig(path)
+	name := cfg.Files.Merged.Describe(path)
+	sources, from, err := cfg.Files.ReadConfig(path)
 	if err != nil {
 		return reportErrors(con, name, nil, err)
 	}
 	if from != nil {
-		from.writeNotes(con.err)
+		from.WriteNotes(con.err)
 	}
 
 	warnings, err := checkSources(path, cfg, sources)
 	if err != nil {
-		return reportErrors(con, name, sources, from.mapErrorPositions(err))
+		return reportErrors(con, name, sources, from.MapErrorPositions(err))
 	}
 
 	if warnings != nil {
-		fmt.Fprintln(con.err, con.language().renderErrors(sources, from.mapErrorPositions(warnings)))
+		fmt.Fprintln(con.err, con.language().RenderErrors(sources, from.MapErrorPositions(warnings)))
 		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n",
 			name)
 		return nil
@@ -107,10 +108,10 @@ func validate(path string, cfg Config, con console) error {
 // reportErrors prints the errors of the configuration at path, and their number, and returns err
 // joined with errReported. An error without diagnostics is returned unchanged.
 func reportErrors(con console, path string, sources map[string][]byte, err error) error {
-	if len(extractDiagnostics(err)) == 0 {
+	if len(configfile.ExtractDiagnostics(err)) == 0 {
 		return err
 	}
 	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n",
-		con.language().renderErrors(sources, err), con.language().formatDocHints(sources, err), path, formatErrorCount(err))
-	return errors.Join(errReported, err)
+		con.language().RenderErrors(sources, err), con.language().FormatDocHints(sources, err), path, configfile.FormatErrorCount(err))
+	return errors.Join(configfile.ErrReported, err)
 }

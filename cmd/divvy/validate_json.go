@@ -6,6 +6,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/diag"
 
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -27,10 +28,10 @@ type diagnostic struct {
 // validateAsJSON checks the configuration at path, and prints the result as JSON.
 func validateAsJSON(path string, cfg Config, con console) error {
 	var warnings *pipeline.Problems
-	sources, from, err := cfg.Files.readConfig(path)
+	sources, from, err := cfg.Files.ReadConfig(path)
 	if err == nil {
 		if from != nil {
-			from.writeNotes(con.err)
+			from.WriteNotes(con.err)
 		}
 		warnings, err = checkSources(path, cfg, sources)
 	}
@@ -40,23 +41,23 @@ func validateAsJSON(path string, cfg Config, con console) error {
 	case err != nil && sources == nil:
 		result.Diagnostics = listDiagnostics(err, "error")
 	case err != nil:
-		result.Diagnostics = listDiagnostics(from.mapErrorPositions(err), "error")
+		result.Diagnostics = listDiagnostics(from.MapErrorPositions(err), "error")
 	case warnings != nil:
-		result.Diagnostics = listDiagnostics(from.mapErrorPositions(warnings), "warning")
+		result.Diagnostics = listDiagnostics(from.MapErrorPositions(warnings), "warning")
 	}
 
 	if err := printJSON(con.out, result); err != nil {
 		return err
 	}
 	if !result.Valid {
-		return errReported
+		return configfile.ErrReported
 	}
 	return nil
 }
 
 // listDiagnostics returns the diagnostics in err, or err itself without a position.
 func listDiagnostics(err error, severity string) (list []diagnostic) {
-	for _, d := range extractDiagnostics(err) {
+	for _, d := range configfile.ExtractDiagnostics(err) {
 		one := diagnostic{severity, d.StartPos.Filename, d.StartPos.Line, d.StartPos.Column, d.Message}
 		if d.Severity == diag.SeverityLevelWarn {
 			one.Severity = "warning"

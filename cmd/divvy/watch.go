@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/local"
 )
 
@@ -43,23 +44,23 @@ func parseWatchVariable(value string) (bool, error) {
 // A configWatcher reloads the configuration when its files differ from those of the latest load,
 // whether or not that load succeeded.
 type configWatcher struct {
-	read      func() snapshot
-	attempted func() snapshot // returns the files of the latest load
-	reload    func(snapshot) error
+	read      func() configfile.Snapshot
+	attempted func() configfile.Snapshot // returns the files of the latest load
+	reload    func(configfile.Snapshot) error
 }
 
 // reloadIfChanged loads changed files once they have stopped changing.
 func (w configWatcher) reloadIfChanged(ctx context.Context) {
 	current := w.read()
-	for !current.equals(w.attempted()) {
+	for !current.Equals(w.attempted()) {
 		previous := current
 		if !w.awaitSettled(ctx, previous) {
 			return
 		}
 
 		current = w.read()
-		if current.equals(previous) && !current.equals(w.attempted()) {
-			current.mustHaveText = true
+		if current.Equals(previous) && !current.Equals(w.attempted()) {
+			current.MustHaveText = true
 			_ = w.reload(current) // it logs any error
 			return
 		}
@@ -68,13 +69,13 @@ func (w configWatcher) reloadIfChanged(ctx context.Context) {
 
 // awaitSettled waits until the files have had the content s for long enough, or differ from it. It
 // returns false if ctx is done first.
-func (w configWatcher) awaitSettled(ctx context.Context, s snapshot) bool {
+func (w configWatcher) awaitSettled(ctx context.Context, s configfile.Snapshot) bool {
 	wait := settleTime
-	if s.lacksFileOf(w.attempted()) {
+	if s.LacksFileOf(w.attempted()) {
 		wait = removalSettleTime
 	}
 
-	for ; wait > 0 && w.read().equals(s); wait -= settleTime {
+	for ; wait > 0 && w.read().Equals(s); wait -= settleTime {
 		if !backoff.Sleep(ctx, settleTime) {
 			return false
 		}
@@ -85,22 +86,22 @@ func (w configWatcher) awaitSettled(ctx context.Context, s snapshot) bool {
 // watchConfig reloads the configuration after each change of its files, until ctx is done.
 func (c *Collector) watchConfig(ctx context.Context) {
 	cfg := local.Config{Every: watchInterval, Log: c.log}
-	for _, path := range c.cfg.Files.merged.listNames(c.path) {
-		if _, isInline := c.cfg.Files.merged.inline[path]; isInline {
+	for _, path := range c.cfg.Files.Merged.ListNames(c.path) {
+		if _, isInline := c.cfg.Files.Merged.Inline[path]; isInline {
 			continue
 		}
 
 		info, err := os.Stat(path) // it fails while the file is being replaced
 		switch {
 		case err == nil && info.IsDir():
-			cfg.Patterns = append(cfg.Patterns, filepath.Join(escapeGlob(path), "*.alloy"))
+			cfg.Patterns = append(cfg.Patterns, filepath.Join(configfile.EscapeGlob(path), "*.alloy"))
 		case err == nil && !info.Mode().IsRegular():
 			c.log.Warn("--config.watch has no effect, because the configuration is not in a regular file", "path", path)
 			return
 		case cfg.Path == "":
 			cfg.Path = path
 		default:
-			cfg.Patterns = append(cfg.Patterns, escapeGlob(path))
+			cfg.Patterns = append(cfg.Patterns, configfile.EscapeGlob(path))
 		}
 	}
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -25,34 +26,34 @@ func TestWatcherLoadsOnlySettledFiles(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			begin := time.Now()
-			read := func() snapshot {
+			read := func() configfile.Snapshot {
 				end := begin
 				for _, s := range steps {
 					end = end.Add(s.lasts)
 					switch {
 					case time.Now().After(end):
 					case s.text == "-":
-						return snapshot{err: os.ErrNotExist}
+						return configfile.Snapshot{Err: os.ErrNotExist}
 					default:
-						return snapshot{files: map[string][]byte{"a.alloy": []byte(s.text)}}
+						return configfile.Snapshot{Files: map[string][]byte{"a.alloy": []byte(s.text)}}
 					}
 				}
-				return snapshot{}
+				return configfile.Snapshot{}
 			}
 
 			var got []string
-			last := snapshot{files: map[string][]byte{"a.alloy": []byte("old")}}
-			reload := func(s snapshot) error {
+			last := configfile.Snapshot{Files: map[string][]byte{"a.alloy": []byte("old")}}
+			reload := func(s configfile.Snapshot) error {
 				last = s
-				result := string(s.files["a.alloy"])
-				if s.validate() != nil {
+				result := string(s.Files["a.alloy"])
+				if s.Validate() != nil {
 					result = "error"
 				}
 				got = append(got, result)
 				return nil
 			}
 
-			w := configWatcher{read: read, attempted: func() snapshot { return last }, reload: reload}
+			w := configWatcher{read: read, attempted: func() configfile.Snapshot { return last }, reload: reload}
 			for time.Since(begin) < time.Minute {
 				w.reloadIfChanged(t.Context())
 				time.Sleep(100 * time.Millisecond)
@@ -120,9 +121,9 @@ func TestWatchReloadsAMergedFile(t *testing.T) {
 	const base = `{receivers: {nop: }, exporters: {debug: },
   service: {telemetry: {metrics: {level: none}}, pipelines: {logs: {receivers: [nop], exporters: [debug]}}}}`
 	c := startCollector(t, base, func(cfg *Config) {
-		cfg.Files.format = "otelcol"
+		cfg.Files.Format = "otelcol"
 		cfg.Stability = component.Experimental
-		cfg.Files.merged.overlays = []string{overlay}
+		cfg.Files.Merged.Overlays = []string{overlay}
 	})
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -1,4 +1,4 @@
-package main
+package configfile
 
 import (
 	"bytes"
@@ -15,15 +15,15 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// renderErrors formats each configuration error with its source line. Secrets are masked, because
+// RenderErrors formats each configuration error with its source line. Secrets are masked, because
 // the text ends up in logs and journals. The result ends in a newline. sources is used for errors
 // that do not carry their files.
-func (l Language) renderErrors(sources map[string][]byte, err error) string {
+func (l Language) RenderErrors(sources map[string][]byte, err error) string {
 	var out strings.Builder
 	var problems *pipeline.Problems
 	renderErr := errors.New("nothing to render")
 
-	switch diags := extractDiagnostics(err); {
+	switch diags := ExtractDiagnostics(err); {
 	case errors.As(err, &problems):
 		shown := *problems
 		shown.Sources = l.redactSources(problems.Sources)
@@ -41,7 +41,7 @@ func (l Language) renderErrors(sources map[string][]byte, err error) string {
 // redactSources replaces the secrets in configuration files with asterisks. In a file that does not
 // parse, it finds only secrets in URLs and the values of names such as password.
 func (l Language) redactSources(sources map[string][]byte) map[string][]byte {
-	redacted := web.Veil(l.secretTypes(), sources)
+	redacted := web.Veil(l.SecretTypes(), sources)
 	for name, text := range sources {
 		if redacted[name] != nil {
 			continue
@@ -64,8 +64,8 @@ func (l Language) redactSources(sources map[string][]byte) map[string][]byte {
 // assignment matches a name and the text after its equals sign or colon, which may lack its last quote.
 var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\\n]|\\.)*)`)
 
-// extractDiagnostics returns the diagnostics in err, or nil.
-func extractDiagnostics(err error) diag.Diagnostics {
+// ExtractDiagnostics returns the diagnostics in err, or nil.
+func ExtractDiagnostics(err error) diag.Diagnostics {
 	var all diag.Diagnostics
 	if errors.As(err, &all) {
 		return all
@@ -78,17 +78,17 @@ func extractDiagnostics(err error) diag.Diagnostics {
 	return nil
 }
 
-// formatErrorCount returns the number of errors in err, such as "1 error" or "3 errors".
-func formatErrorCount(err error) string {
-	if n := len(extractDiagnostics(err)); n > 1 {
+// FormatErrorCount returns the number of errors in err, such as "1 error" or "3 errors".
+func FormatErrorCount(err error) string {
+	if n := len(ExtractDiagnostics(err)); n > 1 {
 		return fmt.Sprintf("%d errors", n)
 	}
 	return "1 error"
 }
 
-// formatOneLine joins all errors, with their positions, into one line for the log.
-func formatOneLine(err error) string {
-	diags := extractDiagnostics(err)
+// FormatOneLine joins all errors, with their positions, into one line for the log.
+func FormatOneLine(err error) string {
+	diags := ExtractDiagnostics(err)
 	if len(diags) == 0 {
 		return err.Error()
 
@@ -100,33 +100,33 @@ func formatOneLine(err error) string {
 	return strings.Join(texts, "; ")
 }
 
-// A renderedError is a configuration error whose text quotes the offending lines.
-type renderedError struct {
-	err  error
-	text string
+// A RenderedError is a configuration error whose text quotes the offending lines.
+type RenderedError struct {
+	Err  error
+	Text string
 }
 
 // Error returns the text.
-func (e renderedError) Error() string { return e.text }
+func (e RenderedError) Error() string { return e.Text }
 
 // Unwrap returns the original error.
-func (e renderedError) Unwrap() error { return e.err }
+func (e RenderedError) Unwrap() error { return e.Err }
 
-// redactLoadError masks the secrets in the configuration lines that err quotes, so that it can be
+// RedactLoadError masks the secrets in the configuration lines that err quotes, so that it can be
 // returned to any client that requests a reload.
-func (l Language) redactLoadError(err error) error {
+func (l Language) RedactLoadError(err error) error {
 	var problems *pipeline.Problems
 	if !errors.As(err, &problems) {
 		return err
 	}
 
 	shown := *problems
-	shown.Sources = web.Veil(l.secretTypes(), problems.Sources)
-	return renderedError{err: &shown, text: string(web.HidePasswords([]byte(l.renderErrors(nil, &shown))))}
+	shown.Sources = web.Veil(l.SecretTypes(), problems.Sources)
+	return RenderedError{Err: &shown, Text: string(web.HidePasswords([]byte(l.RenderErrors(nil, &shown))))}
 }
 
-// flattenErrors returns the errors that err joins, or err itself.
-func flattenErrors(err error) []error {
+// FlattenErrors returns the errors that err joins, or err itself.
+func FlattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
 		return []error{err}
@@ -134,10 +134,10 @@ func flattenErrors(err error) []error {
 
 	var all []error
 	for _, e := range joined.Unwrap() {
-		all = append(all, flattenErrors(e)...)
+		all = append(all, FlattenErrors(e)...)
 	}
 	return all
 }
 
-// errReported is returned by a command that has already printed its errors.
-var errReported = errors.New("already reported")
+// ErrReported is returned by a command that has already printed its errors.
+var ErrReported = errors.New("already reported")

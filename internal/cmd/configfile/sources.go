@@ -1,4 +1,4 @@
-package main
+package configfile
 
 import (
 	"errors"
@@ -10,11 +10,11 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 )
 
-// readSources returns the configuration at path by file name: the file itself,
+// ReadSources returns the configuration at path by file name: the file itself,
 // or every *.alloy file of the directory, without descending. A file that is a
 // symbolic link is followed, as mounted configuration maps need.
-func readSources(path string) (map[string][]byte, error) {
-	stat, err := statSource(path)
+func ReadSources(path string) (map[string][]byte, error) {
+	stat, err := StatSource(path)
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func readSources(path string) (map[string][]byte, error) {
 		return readFiles([]string{path})
 	}
 
-	names, err := filepath.Glob(filepath.Join(escapeGlob(path), "*.alloy"))
+	names, err := filepath.Glob(filepath.Join(EscapeGlob(path), "*.alloy"))
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", path, err)
 	}
@@ -33,8 +33,8 @@ func readSources(path string) (map[string][]byte, error) {
 	return readFiles(names)
 }
 
-// statSource is os.Stat with errors that refer to the configuration.
-func statSource(path string) (fs.FileInfo, error) {
+// StatSource is os.Stat with errors that refer to the configuration.
+func StatSource(path string) (fs.FileInfo, error) {
 	stat, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("no configuration at %s: there is no such file or directory", path)
@@ -65,8 +65,8 @@ func readFiles(names []string) (map[string][]byte, error) {
 	return sources, errors.Join(errs...)
 }
 
-// escapeGlob returns a pattern that matches dir literally.
-func escapeGlob(dir string) string {
+// EscapeGlob returns a pattern that matches dir literally.
+func EscapeGlob(dir string) string {
 	var out []byte
 	for _, c := range []byte(dir) {
 		switch c {
@@ -78,8 +78,8 @@ func escapeGlob(dir string) string {
 	return string(out)
 }
 
-// configDir returns the directory of the configuration at path.
-func configDir(path string) string {
+// Dir returns the directory of the configuration at path.
+func Dir(path string) string {
 	if stat, err := os.Stat(path); err == nil && stat.IsDir() {
 		return path
 	}

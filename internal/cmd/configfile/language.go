@@ -1,4 +1,4 @@
-package main
+package configfile
 
 import (
 	"encoding/json"
@@ -21,14 +21,14 @@ type Language struct {
 	Blocks []pipeline.Block // without any effect
 }
 
-// describe returns the settings for evaluating a configuration in dir without running it.
-func (l Language) describe(dir string, level component.Stability) pipeline.Config {
-	return pipeline.Config{Kinds: l.Kinds, Omitted: l.listOmitted(), Blocks: l.Blocks, Level: level, Path: dir}
+// Describe returns the settings for evaluating a configuration in dir without running it.
+func (l Language) Describe(dir string, level component.Stability) pipeline.Config {
+	return pipeline.Config{Kinds: l.Kinds, Omitted: l.ListOmitted(), Blocks: l.Blocks, Level: level, Path: dir}
 }
 
-// listOmitted returns the blocks of the standard build that this build lacks. Every build embeds the
+// ListOmitted returns the blocks of the standard build that this build lacks. Every build embeds the
 // whole reference, in which only the pages of components have a dot in their names.
-func (l Language) listOmitted() (names []string) {
+func (l Language) ListOmitted() (names []string) {
 	for _, page := range docs.ListPages("reference/") {
 		name := path.Base(page)
 		isPresent := slices.ContainsFunc(l.Kinds, func(k component.Kind) bool { return k.Name == name })
@@ -47,16 +47,16 @@ func (l Language) listOmitted() (names []string) {
 // setting which needs one of them fails the check of the result, and is not left out with a note.
 func (l Language) listConvertible() []component.Kind {
 	kinds := slices.Clone(l.Kinds)
-	for _, name := range l.listOmitted() {
+	for _, name := range l.ListOmitted() {
 		kinds = append(kinds, component.Kind{Name: name, Arguments: reflect.TypeFor[struct{}]})
 	}
 	return kinds
 }
 
-// secretTypes returns the argument types of all components, import blocks and configuration blocks,
+// SecretTypes returns the argument types of all components, import blocks and configuration blocks,
 // by name. They determine which parts of a configuration are masked: arguments of a secret type,
 // and the whole content of any block that is not in the map.
-func (l Language) secretTypes() map[string]reflect.Type {
+func (l Language) SecretTypes() map[string]reflect.Type {
 	types := make(map[string]reflect.Type, len(l.Kinds)+len(l.Blocks))
 	for _, k := range slices.Concat(l.Kinds, pipeline.Imports(l.Kinds)) {
 		types[k.Name] = k.Arguments()
@@ -67,9 +67,9 @@ func (l Language) secretTypes() map[string]reflect.Type {
 	return types
 }
 
-// parseMasked returns the text of a configuration without its secrets.
-func (l Language) parseMasked(sources map[string][]byte, secrets *redact.Set) (text configdiff.Block) {
-	encoded, _ := json.Marshal(configdiff.Parse(web.Veil(l.secretTypes(), sources)))
+// ParseMasked returns the text of a configuration without its secrets.
+func (l Language) ParseMasked(sources map[string][]byte, secrets *redact.Set) (text configdiff.Block) {
+	encoded, _ := json.Marshal(configdiff.Parse(web.Veil(l.SecretTypes(), sources)))
 	_ = json.Unmarshal(web.HidePasswords(secrets.Mask(encoded)), &text) // as a response of the API is masked
 	return text
 }

@@ -1,4 +1,4 @@
-package main
+package configfile
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ var converters = map[string]func(convert.Source, []component.Kind) (convert.Resu
 	"promtail":   convert.Promtail,
 }
 
-// checkFormat rejects formats that have no converter.
-func checkFormat(format string) error {
+// CheckFormat rejects formats that have no converter.
+func CheckFormat(format string) error {
 	if converters[format] == nil {
 		return fmt.Errorf("divvy converts configurations in the formats prometheus, promtail and otelcol, not %q: "+
 			"use alloy convert for others", format)
@@ -40,8 +40,8 @@ type convertedConfig struct {
 	texts map[string][]byte // the original files and the files that they include, by name
 }
 
-// detectFormat returns "otelcol" if any of the files has that format, or else the format of the first.
-func detectFormat(first string, files map[string][]byte) string {
+// DetectFormat returns "otelcol" if any of the files has that format, or else the format of the first.
+func DetectFormat(first string, files map[string][]byte) string {
 	for _, content := range files {
 		if convert.Format(content) == "otelcol" {
 			return "otelcol"
@@ -50,21 +50,21 @@ func detectFormat(first string, files map[string][]byte) string {
 	return convert.Format(files[first])
 }
 
-// writeNotes lists the differences between the original and the converted configuration.
-func (c *convertedConfig) writeNotes(w io.Writer) {
+// WriteNotes lists the differences between the original and the converted configuration.
+func (c *convertedConfig) WriteNotes(w io.Writer) {
 	for _, n := range c.Notes {
-		fmt.Fprintf(w, "%s, %s\n", c.nameFileOf(n), n)
+		fmt.Fprintf(w, "%s, %s\n", c.NameFileOf(n), n)
 	}
 }
 
-// nameFileOf returns the name of the file that a note refers to.
-func (c *convertedConfig) nameFileOf(n convert.Note) string { return cmp.Or(n.File, c.name) }
+// NameFileOf returns the name of the file that a note refers to.
+func (c *convertedConfig) NameFileOf(n convert.Note) string { return cmp.Or(n.File, c.name) }
 
-// convert decodes and converts the content of the files. An invalid configuration is an error,
+// Convert decodes and converts the content of the files. An invalid configuration is an error,
 // unless r.bypass allows omitting the invalid parts.
-func (r *configReader) convert(first string, files map[string][]byte) (*convertedConfig, error) {
+func (r *Reader) Convert(first string, files map[string][]byte) (*convertedConfig, error) {
 	f := &convertedConfig{name: first, texts: map[string][]byte{}}
-	for _, name := range r.merged.listNames(first) {
+	for _, name := range r.Merged.ListNames(first) {
 		plain, err := text.Decode(files[name])
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
@@ -78,19 +78,19 @@ func (r *configReader) convert(first string, files map[string][]byte) (*converte
 	}
 
 	from := convert.Source{Text: f.texts[first], Name: first, Dir: dir, Files: f.readGlob}
-	for _, name := range r.merged.overlays {
+	for _, name := range r.Merged.Overlays {
 		from.Overlays = append(from.Overlays, convert.File{Name: name, Text: f.texts[name]})
 	}
 
 	var all diag.Diagnostics
 	for tries := 0; ; tries++ { // omitting one part can invalidate another
-		f.Result, err = converters[r.format](from, r.listConvertible())
-		diags := extractDiagnostics(err)
+		f.Result, err = converters[r.Format](from, r.listConvertible())
+		diags := ExtractDiagnostics(err)
 		switch {
 		case err == nil:
 			diags = f.findErrors(r.Language)
 		case diags == nil:
-			return nil, fmt.Errorf("convert %s: %w", r.merged.describe(first), err)
+			return nil, fmt.Errorf("convert %s: %w", r.Merged.Describe(first), err)
 		}
 		if len(diags) == 0 {
 			return f, nil
@@ -103,7 +103,7 @@ func (r *configReader) convert(first string, files map[string][]byte) (*converte
 			}
 		}
 
-		if err != nil || !r.bypass || tries == 100 {
+		if err != nil || !r.Bypass || tries == 100 {
 			return nil, &pipeline.Problems{Diagnostics: all, Sources: f.texts}
 		}
 		from.Omit(diags)
@@ -117,9 +117,9 @@ func (c *convertedConfig) findErrors(language Language) diag.Diagnostics {
 		return c.Mistakes
 	}
 
-	cfg := language.describe("", component.Experimental)
+	cfg := language.Describe("", component.Experimental)
 	_, err := pipeline.Check(cfg, map[string][]byte{c.name: c.Text})
-	return c.Locate(extractDiagnostics(err))
+	return c.Locate(ExtractDiagnostics(err))
 }
 
 // readGlob reads the files that match a pattern, and records their content in texts.
@@ -152,9 +152,9 @@ func readIncludedFile(name string) convert.File {
 	return convert.File{Name: name, Text: plain, Err: err}
 }
 
-// mapErrorPositions translates the positions in err from the converted text to the original file.
-func (c *convertedConfig) mapErrorPositions(err error) error {
-	ds := extractDiagnostics(err)
+// MapErrorPositions translates the positions in err from the converted text to the original file.
+func (c *convertedConfig) MapErrorPositions(err error) error {
+	ds := ExtractDiagnostics(err)
 	if c == nil || ds == nil {
 		return err
 	}

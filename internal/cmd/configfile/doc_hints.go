@@ -1,4 +1,4 @@
-package main
+package configfile
 
 import (
 	"fmt"
@@ -9,10 +9,10 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// formatDocHints returns one line for each component type with an error in err. The line refers to
+// FormatDocHints returns one line for each component type with an error in err. The line refers to
 // the documentation of its arguments.
-func (l Language) formatDocHints(sources map[string][]byte, err error) string {
-	diags := extractDiagnostics(err)
+func (l Language) FormatDocHints(sources map[string][]byte, err error) string {
+	diags := ExtractDiagnostics(err)
 	if len(diags) == 0 {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package main
+package configfile
 
 import (
 	"errors"
@@ -13,30 +13,30 @@ import (
 // A mergedConfig describes the parts of a Collector's configuration that a single path cannot. Its
 // zero value describes a configuration that is only that path.
 type mergedConfig struct {
-	overlays []string          // names of the parts after the first, in order
-	inline   map[string][]byte // content of the parts that are not files, by name
+	Overlays []string          // names of the parts after the first, in order
+	Inline   map[string][]byte // content of the parts that are not files, by name
 }
 
-// listNames returns the names of all parts, given that of the first.
-func (m mergedConfig) listNames(first string) []string {
-	return append([]string{first}, m.overlays...)
+// ListNames returns the names of all parts, given that of the first.
+func (m mergedConfig) ListNames(first string) []string {
+	return append([]string{first}, m.Overlays...)
 }
 
-// describe returns the name of the whole configuration for messages.
-func (m mergedConfig) describe(first string) string {
-	return strings.Join(m.listNames(first), " + ")
+// Describe returns the name of the whole configuration for messages.
+func (m mergedConfig) Describe(first string) string {
+	return strings.Join(m.ListNames(first), " + ")
 }
 
-// mergeHelp is the help text of the commands that call selectConfig.
-const mergeHelp = "Several files of the OpenTelemetry Collector are merged in order. Name them with --config,\n" +
+// MergeHelp is the help text of the commands that call SelectConfig.
+const MergeHelp = "Several files of the OpenTelemetry Collector are merged in order. Name them with --config,\n" +
 	"or as arguments with --config.format=otelcol.\n"
 
 // profilesGate is the feature gate that the Collector needs for pipelines of profiles. It changes
 // nothing in divvy, which leaves those pipelines out.
 const profilesGate = "service.profilesSupport"
 
-// addConfigFlag adds the flags with which the Collector names and changes its configuration.
-func addConfigFlag(cmd *cobra.Command, locations *[]string) {
+// AddConfigFlag adds the flags with which the Collector names and changes its configuration.
+func AddConfigFlag(cmd *cobra.Command, locations *[]string) {
 	cmd.Flags().StringArrayVar(locations, "config", nil,
 		"`location` of a Collector's configuration: PATH, file:PATH, env:VARIABLE or yaml:TEXT; repeat it to merge several")
 	cmd.Flags().StringArray("set", nil,
@@ -44,9 +44,9 @@ func addConfigFlag(cmd *cobra.Command, locations *[]string) {
 	cmd.Flags().StringSlice("feature-gates", nil, "`list` of the Collector's feature gates; only "+profilesGate+" is accepted")
 }
 
-// applyCollectorFlags adds a part for each --set, and checks the feature gates.
-func (m *mergedConfig) applyCollectorFlags(cmd *cobra.Command) error {
-	gates, _ := cmd.Flags().GetStringSlice("feature-gates") // addConfigFlag has defined both flags
+// ApplyCollectorFlags adds a part for each --set, and checks the feature gates.
+func (m *mergedConfig) ApplyCollectorFlags(cmd *cobra.Command) error {
+	gates, _ := cmd.Flags().GetStringSlice("feature-gates") // AddConfigFlag has defined both flags
 	for _, gate := range gates {
 		if strings.TrimLeft(gate, "+-") != profilesGate {
 			return fmt.Errorf("divvy does not have the Collector's feature gate %q; remove it from --feature-gates", gate)
@@ -62,8 +62,8 @@ func (m *mergedConfig) applyCollectorFlags(cmd *cobra.Command) error {
 		}
 
 		key = strings.ReplaceAll(strings.TrimSpace(key), ".", "::")
-		m.inline[name] = []byte(key + ": " + strings.TrimSpace(value))
-		m.overlays = append(m.overlays, name)
+		m.Inline[name] = []byte(key + ": " + strings.TrimSpace(value))
+		m.Overlays = append(m.Overlays, name)
 	}
 	return nil
 }
@@ -71,15 +71,15 @@ func (m *mergedConfig) applyCollectorFlags(cmd *cobra.Command) error {
 // locationScheme matches the scheme of a location. As in the Collector, a single letter is a drive.
 var locationScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]+):`)
 
-// parseLocations returns the name of the first part of a configuration, and its other parts. They
+// ParseLocations returns the name of the first part of a configuration, and its other parts. They
 // are given either as paths or as values of --config; one of the two must not be empty.
-func parseLocations(paths, locations []string) (first string, m mergedConfig, err error) {
+func ParseLocations(paths, locations []string) (first string, m mergedConfig, err error) {
 	if len(paths) > 0 && len(locations) > 0 {
 		return "", m, errors.New("the order of the files is ambiguous; name all of them with --config, or none")
 	}
 
 	names := paths
-	m.inline = map[string][]byte{}
+	m.Inline = map[string][]byte{}
 	for i, location := range locations {
 		prefix := locationScheme.FindString(location)
 		name := strings.TrimPrefix(location, prefix)
@@ -87,47 +87,47 @@ func parseLocations(paths, locations []string) (first string, m mergedConfig, er
 		switch prefix {
 		case "", "file:":
 		case "env:":
-			m.inline[location] = []byte(os.Getenv(name))
+			m.Inline[location] = []byte(os.Getenv(name))
 			name = location
 		case "yaml:":
 			text := name
 			name = fmt.Sprintf("--config #%d", i+1) // the text may contain a password
-			m.inline[name] = []byte(text)
+			m.Inline[name] = []byte(text)
 		default:
 			return "", m, fmt.Errorf("--config does not support the scheme %q; use PATH, file:PATH, env:VARIABLE or yaml:TEXT", prefix)
 		}
 		names = append(names, name)
 	}
 
-	m.overlays = names[1:]
+	m.Overlays = names[1:]
 	return names[0], m, nil
 }
 
-// selectConfig records in r the configuration that the command line names, and returns the name of
+// SelectConfig records in r the configuration that the command line names, and returns the name of
 // its first part. --config implies the format otelcol, unless it names a file in divvy's language.
-func (r *configReader) selectConfig(cmd *cobra.Command, paths, locations []string) (path string, err error) {
+func (r *Reader) SelectConfig(cmd *cobra.Command, paths, locations []string) (path string, err error) {
 	if len(paths)+len(locations) == 0 {
 		return "", requireOnePath(cmd, paths)
 	}
 
-	path, r.merged, err = parseLocations(paths, locations)
+	path, r.Merged, err = ParseLocations(paths, locations)
 	if err != nil {
 		return "", err
 	}
 
-	if err := r.merged.applyCollectorFlags(cmd); err != nil {
+	if err := r.Merged.ApplyCollectorFlags(cmd); err != nil {
 		return "", err
 	}
 
 	hasDefaultFormat := !cmd.Flags().Changed("config.format")
 	if len(locations) > 0 && hasDefaultFormat && !strings.HasSuffix(path, ".alloy") {
-		r.format = "otelcol"
+		r.Format = "otelcol"
 	}
 
-	if cmd.Flags().Changed("set") && r.format != "otelcol" {
+	if cmd.Flags().Changed("set") && r.Format != "otelcol" {
 		return "", errors.New("--set applies only to the Collector's files; name them with --config")
 	}
-	if count := len(r.merged.overlays) + 1; count > 1 && r.format != "otelcol" {
+	if count := len(r.Merged.Overlays) + 1; count > 1 && r.Format != "otelcol" {
 		return "", fmt.Errorf("%s takes exactly one PATH, got %d; only --config.format=otelcol merges several files",
 			cmd.CommandPath(), count)
 	}
