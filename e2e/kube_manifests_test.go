@@ -68,7 +68,7 @@ func TestManifestsFitTogether(t *testing.T) {
 		t.Fatalf("no %s", flag)
 		return ""
 	}
-	const leaving = 15 * time.Second // at most, see cmd/divvy
+	const leaving = 15 * time.Second // at most, see internal/cmd/node
 	drain, err := time.ParseDuration(value("--feature.component-shutdown-deadline"))
 	check(t, err)
 	if grace := time.Duration(*spec.TerminationGracePeriodSeconds) * time.Second; grace < leaving+drain {

@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// loggingArguments stands in for the logging block, which cmd/divvy defines.
+// loggingArguments stands in for the logging block, which internal/cmd/node defines.
 type loggingArguments struct {
 	Level  string `alloy:"level,attr,optional"`
 	Format string `alloy:"format,attr,optional"`

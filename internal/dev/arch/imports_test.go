@@ -48,7 +48,7 @@ var subjects = []subject{
 	{"editor", "", shared + "pipeline web"},
 
 	{"testkit", "internal/dev", product},
-	{"cmd", "bench deploy e2e editors examples", product + "testkit"},
+	{"cmd", ". bench deploy e2e editors examples", product + "testkit"},
 }
 
 // pure lists the packages without side effects. They must not import the impure ones.
@@ -98,7 +98,7 @@ func TestImportsPointDown(t *testing.T) {
 			if !inModule {
 				continue
 			}
-			if strings.HasPrefix(pkg, "cmd/") && !strings.HasPrefix(f.pkg, "cmd/") {
+			if strings.HasPrefix(pkg, "cmd/") && !strings.HasPrefix(strings.TrimPrefix(f.pkg, "internal/"), "cmd/") {
 				t.Errorf("%s imports %s: only commands may import packages below cmd/", f.name, pkg)
 			}
 

@@ -36,7 +36,7 @@ func TestOnlyProgramsHaveInitFunctions(t *testing.T) {
 		for _, d := range f.file.Decls {
 			fn, ok := d.(*ast.FuncDecl)
 			if ok && fn.Recv == nil && fn.Name.Name == "init" {
-				t.Errorf("%s: export a function instead of init, and call it in cmd/divvy/libraries.go", f.fset.Position(fn.Pos()))
+				t.Errorf("%s: export a function instead of init, and call it in standard.ConfigureLibraries", f.fset.Position(fn.Pos()))
 			}
 		}
 	}

@@ -1,9 +1,0 @@
-//go:build !linux
-
-package main
-
-// limitMemory returns 0: container limits are detected only on Linux.
-func limitMemory() int64 { return 0 }
-
-// containerMemory returns 0, which means no limit.
-func containerMemory() int64 { return 0 }

@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/internal/fleet/aside"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+var errUnknownTarget = errors.New("the node does not list this target")
+
+// newMonitor returns the monitor that makes this node stand aside, or nil without a cluster.
+func (m *clusterMember) newMonitor(reporter *report.Reporter, configHash func() string) *aside.Monitor {
+	if m.node == nil {
+		return nil
+	}
+
+	monitor := aside.New(aside.Config{
+		Mode:      m.cfg.StandAside,
+		Node:      m.node,
+		Discovery: func() aside.Report { return m.inventory.describeDiscovery(configHash()) },
+		Targets:   m.listSharedTargets(reporter),
+		Connect:   m.inventory.connectToTarget,
+		Log:       m.log,
+		Registry:  m.registry,
+	})
+	m.node.Answer(aside.RequestKind, monitor.Answer)
+	return monitor
+}
+
+// describeDiscovery returns the parts of this node's report that are about its targets.
+func (inv *inventory) describeDiscovery(configHash string) aside.Report {
+	r := aside.Report{Config: configHash, Lists: map[string]aside.List{}}
+	for _, census := range inv.listSharedCensuses() {
+		r.Lists[census.Component] = aside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
+	}
+
+	for id, h := range pipeline.ComponentsAs[interface{ Health() component.Health }](inv.pipeline) {
+		discovers := inv.pipeline.FindKind(id).Traits.Has(trait.Discovers)
+		if discovers && h.Health().State == component.Unhealthy {
+			r.Failing = append(r.Failing, id)
+		}
+	}
+
+	for _, d := range pipeline.ComponentsAs[interface{ RefreshInterval() time.Duration }](inv.pipeline) {
+		r.Refresh = max(r.Refresh, d.RefreshInterval())
+	}
+	return r
+}
+
+// listSharedTargets returns an iterator over the shared targets, with the result of their last scrape.
+func (m *clusterMember) listSharedTargets(reporter *report.Reporter) iter.Seq2[aside.Target, aside.Result] {
+	return func(yield func(aside.Target, aside.Result) bool) {
+		now := time.Now().Round(0)
+		view := m.node.View().Load()
+		oldest := now.Add(-aside.RecentScrapes)
+
+		for t := range reporter.SharedTargets() {
+			result := aside.Succeeded
+			if t.At.Before(oldest) {
+				result = aside.NotScraped
+			} else if t.Health == status.Down {
+				result = aside.Failed
+			}
+
+			target := aside.Target{Component: t.Component, Key: t.Key}
+			if view.SharesDiscovery(now) {
+				target.Witness = findWitness(view, t.Spot(), m.cfg.Node.Name, now)
+			}
+			if !yield(target, result) {
+				return
+			}
+		}
+	}
+}
+
+// findWitness returns a peer that lists a target although discovery is shared.
+func findWitness(view owner.View, spot owner.Spot, self string, now time.Time) string {
+	m, _ := view.OwnerOf(spot, now)
+	if m.Name == self {
+		m, _ = view.HeirOf(spot, now)
+	}
+	return m.Name
+}
+
+func (inv *inventory) connectToTarget(ctx context.Context, t aside.Target) error {
+	p, err := inv.newProbe(t.Component, t.Key)
+	if err != nil {
+		return err
+	}
+	return p.Connect(ctx)
+}
+
+// tryTarget fetches a target once, for a user.
+func (inv *inventory) tryTarget(ctx context.Context, id string, key owner.Key) status.Scrape {
+	p, err := inv.newProbe(id, key)
+	if err != nil {
+		return status.Scrape{Err: err.Error()}
+	}
+	return p.Fetch(ctx)
+}
+
+func (inv *inventory) newProbe(id string, key owner.Key) (*probe.Target, error) {
+	if prober, ok := pipeline.ComponentAs[component.Prober](inv.pipeline, id); ok {
+		if p := prober.NewProbe(key); p != nil {
+			return p, nil
+		}
+	}
+	return nil, errUnknownTarget
+}
