@@ -5,7 +5,8 @@ export GO ?= go
 VERSION ?= $(or $(shell ./.ci/version),$(error cannot read the version from CHANGELOG.md))
 COMMIT  ?= $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 DATE    ?= $(shell TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
-BUILD_INFO = github.com/divvy-collector/divvy/internal/cmd/build
+MODULE     = github.com/divvy-collector/divvy
+BUILD_INFO = $(MODULE)/internal/cmd/build
 # The second version is for libraries that read it before main runs.
 LDFLAGS  = -s -w -X $(BUILD_INFO).version=$(VERSION) -X $(BUILD_INFO).commit=$(COMMIT) -X $(BUILD_INFO).date=$(DATE) \
   -X github.com/prometheus/common/version.Version=$(VERSION)
@@ -20,7 +21,7 @@ export DIVVY_INTEGRATION := 1
 GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 
 .DEFAULT_GOAL := help
-.PHONY: help build demo check test ci ci-rest long release package bench bench-state vuln update pictures cover hooks fmt goflags clean
+.PHONY: help build divvy-slim demo check test ci ci-rest long release package bench bench-state vuln update pictures cover hooks fmt goflags clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-13s %s\n", $$1, $$2}'
@@ -29,16 +30,12 @@ build: ## build ./divvy
 	@echo "building ./divvy"
 	@$(BUILD) -ldflags '$(LDFLAGS)' -o divvy ./cmd/divvy
 
-# The demo's build has no Kubernetes, no discovery in clouds, no exporters and no Collector.
-DEMO_PROGRAM = .cache/demo/divvy
+divvy-slim: ## build ./divvy-slim, the small build for hosts; see docs/builds.md
+	@echo "building ./divvy-slim; the first time, that takes a few minutes"
+	@$(BUILD) -ldflags '$(LDFLAGS)' -o $@ ./cmd/divvy-slim
 
-.PHONY: $(DEMO_PROGRAM)
-$(DEMO_PROGRAM):
-	@echo "building a small divvy for the demo; the first time, that takes a few minutes"
-	@$(BUILD) -tags=demo -ldflags '$(LDFLAGS)' -o $@ ./cmd/divvy
-
-demo: $(DEMO_PROGRAM) ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
-	@$(DEMO_PROGRAM) demo $(DEMO)
+demo: divvy-slim ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
+	@./divvy-slim demo $(DEMO)
 
 # RUNNER runs steps and tests, and decides whether they have passed; see internal/dev/ci.
 RUNNER = $(CURDIR)/.cache/ci
@@ -51,11 +48,13 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/dev/arch
 
 # In A,B+C+D, C and then D use the CPU time that the tests of A and then B leave while they wait.
-TEST_STEPS = format build promises+unit
-CI_STEPS   = programs slots+package+api+mixin+chart kube,ui,e2e+lint+unit-rest+race
+TEST_STEPS = format divvy-slim promises+unit
+CI_STEPS   = programs slots+package+api+mixin+chart kube,ui,e2e+lint+unit-heavy+unit-rest+race
 
-test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
+test: .cache/ci ## short tests of the light packages, and the promises with divvy-slim; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)
+	@printf '\nmake ci also tests the standard build, and these packages:\n'
+	@echo $(HEAVY:$(MODULE)/%=%) | fold -s -w 100
 
 ci: .cache/ci ## make test, and all other steps of CI; needs root, the Git history and micromamba
 	@./.ci/install
@@ -82,7 +81,7 @@ include .ci/programs.mk .ci/steps.mk .ci/long.mk
 
 DIST     ?= dist
 RELEASED  = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-# The full variant also has the exporters for CloudWatch and MongoDB.
+# Linux also gets divvy-slim, and the full variant with the exporters for CloudWatch and MongoDB.
 FULL = $(filter linux/%,$(RELEASED))
 EXTENSION = $(if $(shell command -v npm),editors/vscode)
 # All packaged files get the time of the commit, so that packages are reproducible.
@@ -99,7 +98,8 @@ release: build ## packages, archives, the image, the chart and the extension for
 	  echo "build for $$platform"; \
 	  $(BUILD) -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-$$GOOS-$$GOARCH ./cmd/divvy || exit 1; \
 	  if [[ " $(FULL) " == *" $$platform "* ]]; then \
-	    echo "build the full variant for $$platform"; \
+	    echo "build the slim and the full variant for $$platform"; \
+	    $(BUILD) -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-slim-$$GOOS-$$GOARCH ./cmd/divvy-slim || exit 1; \
 	    $(BUILD) -tags=mongodb,cloudwatch -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$$GOOS-$$GOARCH ./cmd/divvy || exit 1; \
 	  fi; \
 	  $(if $(CLEAR_CACHE),$(GO) clean -cache || exit 1;) \
@@ -107,11 +107,11 @@ release: build ## packages, archives, the image, the chart and the extension for
 	rm -rf $(DIST)
 	$(PACK) -out '$(abspath $(DIST))' $(if $(EXTENSION),-extension ../$(EXTENSION)) \
 	  $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p))) \
-	  $(foreach p,$(FULL),$(p)=.cache/divvy-full-$(subst /,-,$(p)))
+	  $(foreach p,$(FULL),$(p)=.cache/divvy-full-$(subst /,-,$(p)) $(p)=.cache/divvy-slim-$(subst /,-,$(p)))
 
-package: build .cache/ci ## the same for this machine only, without the extension; make e2e then runs the image as Alloy's chart does
+package: build divvy-slim .cache/ci ## the same for this machine only, without the extension; make e2e then runs the image as Alloy's chart does
 	rm -rf $(PACKAGING)/dist
-	$(PACK) -out .cache/dist $$($(GO) env GOOS)/$$($(GO) env GOARCH)=../divvy
+	$(PACK) -out .cache/dist $$($(GO) env GOOS)/$$($(GO) env GOARCH)=../divvy{,-slim}
 	cd packaging && $(TEST) -- -count=1 ./...
 
 bench: ## compare divvy with vmagent and Prometheus on the same targets and receiver; BENCH= takes flags (-list, -scenario)
@@ -142,4 +142,4 @@ goflags: ## print the GOFLAGS with which your own go commands share the build ca
 	@echo "$$GOFLAGS"
 
 clean: ## remove build outputs
-	rm -rf divvy dist cover.out cover.html .cache bench/.cache e2e/kubeserver/.cache packaging/.cache editors/vscode/node_modules
+	rm -rf divvy divvy-slim dist cover.out cover.html .cache bench/.cache e2e/kubeserver/.cache packaging/.cache editors/vscode/node_modules

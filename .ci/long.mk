@@ -64,7 +64,7 @@ old-releases: .cache/ci programs $(RELEASES:%=.cache/divvy-%) ## upgrades from a
 latency: .cache/ci build ## response times of OTLP during outages and reloads; needs an idle machine
 	@$(E2E) -run '^TestOtel(DeadReceiversDoNotBlockClients|ReloadsUnderLoad)$$' -at-once 1 -quiet
 
-soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, with long faults and fifty nodes
+soak-slots: .cache/ci programs ## the tests that count slots, with long faults and fifty nodes
 	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|FiftyNodes|AHundredNodes|StarvedCluster|Overloaded|$(WITH_RELEASES)' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
 	@$(LONG_E2E) -run 'TwentyNodes|FiftyNodes' # they need both cores
 	@$(LONG_E2E) -run Overloaded

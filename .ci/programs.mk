@@ -8,7 +8,7 @@ LATEST_RELEASE = $(lastword $(RELEASES))
 .PHONY: programs kubeserver
 
 # The compilers run here, before any test measures time.
-programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs ckit profiled rebuilt-$(LATEST_RELEASE)) ## divvy, and the programs that tests run beside it
+programs: build divvy-slim kubeserver $(addprefix .cache/,custom prometheus promtool victoria-logs ckit profiled rebuilt-$(LATEST_RELEASE)) ## divvy, and the programs that tests run beside it
 
 kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
 
@@ -70,6 +70,10 @@ $(CURDIR)/.cache/helm/bin/helm:
 
 .cache/profiled: go.mod $(wildcard e2e/profiled/*.go)
 	$(BUILD_TARGET) ./e2e/profiled
+
+.PHONY: .cache/custom
+.cache/custom:
+	cd examples/custom && $(BUILD_TARGET) .
 
 .PHONY: .cache/workload
 .cache/workload:

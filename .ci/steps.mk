@@ -1,9 +1,13 @@
 # The steps of make test and make ci. Each one also runs alone.
 
-.PHONY: format unit promises lint api unit-rest race mixin chart manifests slots e2e kube ui
+.PHONY: format unit promises lint api unit-heavy unit-rest race mixin chart manifests slots e2e kube ui
 
 # PACKAGES are all packages except the end-to-end tests.
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
+
+# make test runs the LIGHT packages. HEAVY are all others, so no package can be in neither set.
+LIGHT = $(shell $(GO) list $$(grep '^\./' .ci/light))
+HEAVY = $(filter-out $(LIGHT),$(PACKAGES))
 
 RACED ?= $(shell awk '/^[a-z]/ && $$2 != "long" { print "./" $$1 }' .ci/race)
 
@@ -27,9 +31,8 @@ IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
 PROMISES := JoiningCostsNoSlot|LeavingCostsNoSlot|RollingRestartCostsNoSlot|KillCostsAtMostOneSlot
 PROMISES := $(PROMISES)|StaleDiscoveryCostsNoSlotAfterTheTakeover|LoadIsEvenedOutWithoutCostingASlot
 PROMISES := $(PROMISES)|LocalityIsRolledOutAtNoSlot|DemoLosesNothingAndMissesNoSlot
-PROMISES := $(PROMISES)|OutageLosesNothing|KillLosesNothingCommitted|LeavingNodesHandOverLogsProfilesAndTraces
-PROMISES := $(PROMISES)|LogLinesArriveThroughKillsRotationsAndOutages|OtelKillsWithoutReceiverLoseNothing
-PROMISES := $(PROMISES)|StorageOfOlderVersionIsDelivered|PausesOfAllNodesCostNoSlot
+PROMISES := $(PROMISES)|OutageLosesNothing|KillLosesNothingCommitted
+PROMISES := $(PROMISES)|LogLinesArriveThroughKillsRotationsAndOutages|PausesOfAllNodesCostNoSlot
 PROMISED  = ^Test($(PROMISES))$$
 
 # Steps of make test.
@@ -37,17 +40,17 @@ PROMISED  = ^Test($(PROMISES))$$
 format: ## check the format of the code
 	@wrong=$$($(GOFMT) -l) || exit 1; test -z "$$wrong" || { echo "run make fmt; it will format:"; echo "$$wrong"; exit 1; }
 
-# These packages mostly wait, so they start first and run beside the others.
-WAITING = ./fleet/member ./cmd/divvy
+# This package mostly waits, so it starts first and runs beside the others.
+WAITING = ./fleet/member
 
 # REMAINING lists the tests that make unit has skipped or shortened.
 REMAINING = .cache/remaining-tests
 
-unit: .cache/ci ## the short tests of all packages
-	@$(TEST) -save-remaining $(REMAINING) -- -short -p $(JOBS) $(WAITING) $(PACKAGES)
+unit: .cache/ci ## the short tests of the packages in .ci/light
+	@$(TEST) -save-remaining $(REMAINING) -- -short -p $(JOBS) $(WAITING) $(LIGHT)
 
-promises: .cache/ci build $(DEMO_PROGRAM) ## tests of the binary for the promises of the README
-	@$(E2E) -run '$(PROMISED)' -at-once 8
+promises: .cache/ci divvy-slim ## tests of divvy-slim for the promises of the README
+	@$(TEST) -v -repeat-after-stall -- $(shell grep '^e2e/' .ci/light) -count=1 -binary=../divvy-slim -run '$(PROMISED)' -at-once 8
 
 # Further steps of make ci.
 
@@ -58,7 +61,7 @@ LINT = staticcheck=$$($(GO) tool -n staticcheck) && for module in $(1); do \
 	done
 
 lint: ## vet, staticcheck, the workflows and the list of linked modules
-	@$(call LINT,. packaging e2e/ui e2e/ckit internal/dev/tools)
+	@$(call LINT,. packaging e2e/ui e2e/ckit examples/custom internal/dev/tools)
 	$(GO) vet -tags=demo ./cmd/divvy
 	./.ci/workflows
 	./.ci/modules
@@ -66,6 +69,9 @@ lint: ## vet, staticcheck, the workflows and the list of linked modules
 api: .cache/ci ## the exported Go API against the released builds
 	@cd internal/dev/tools && $(TEST) -- -count=1 ./...
 	./.ci/api
+
+unit-heavy: .cache/ci kubeserver ## all tests of the packages that make unit leaves out
+	@$(TEST) -- -p $(JOBS) -timeout 30m $(HEAVY)
 
 unit-rest: .cache/ci kubeserver ## the tests that make unit has skipped or shortened
 	@$(TEST) -remaining $(REMAINING) -- -p $(JOBS)

@@ -76,7 +76,7 @@ func buildCollectors(ctx context.Context, p plan) ([]collector, error) {
 // ensureBinary builds the binary of c if necessary.
 func ensureBinary(ctx context.Context, c collector) error {
 	switch {
-	case c.name == "divvy", c.name == withoutAggregation:
+	case c.name == "divvy", c.name == "divvy-slim", c.name == withoutAggregation:
 		return compileBinary(ctx, c)
 	case fileSize(c.binary) > 0:
 		return nil
@@ -178,6 +178,14 @@ func listCollectors(p plan) []collector {
 	raw := list[0]
 	raw.name = withoutAggregation
 	list = append(list, raw)
+
+	slim := list[0]
+	slim.name = "divvy-slim"
+	slim.binary += "-slim"
+	slim.source += "-slim"
+	slim.otlp = ""
+	slim.otlpWrite = ""
+	list = append(list, slim)
 
 	if p.before != "" {
 		before := list[0]

@@ -9,8 +9,7 @@
 // To add a component type, write its adapter and add it to All. The tests of the argument tables
 // then report any missing argument.
 //
-// With the build tag demo, All has only the few types that divvy demo needs, and the adapters leave
-// out their files that import large libraries.
+// divvy-slim has its own list, in internal/cmd/slim.
 //
 // Invariant: Validate rejects an argument that cannot work, with the reason. An accepted argument
 // takes effect, or the comment of its field explains why it does not.

@@ -29,8 +29,6 @@ const shopInputs = `__name__=~"shop_.*", __name__!="shop_page", job="shop"`
 // A writePeriod has the writes from one time to another, both included.
 type writePeriod struct{ from, to time.Time }
 
-func formatUnixTime(t time.Time) string { return model.TimeFromUnixNano(t.UnixNano()).String() }
-
 // fetchData decodes the field data of a response of Prometheus' API.
 func (a *aggregateCluster) fetchData(path string, params url.Values, data any) {
 	a.t.Helper()

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,17 +52,6 @@ func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
 			t.Errorf("b has logged a problem other than the outage: %s", line)
 		}
 	}
-}
-
-// grepLog returns the matching lines from the logs of all processes of d.
-func (d *divvy) grepLog(pattern string) []string {
-	d.fx.t.Helper()
-	text, err := os.ReadFile(d.path("log"))
-	if err != nil {
-		d.fx.t.Fatal(err)
-	}
-	re := regexp.MustCompile(pattern)
-	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !re.MatchString(line) })
 }
 
 func TestBacklogOfNonMemberIsRejected(t *testing.T) {

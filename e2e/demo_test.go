@@ -9,7 +9,7 @@ import (
 // One node is added, one stops and one is killed. The demo loses no data, and only the kill may
 // cost a slot. The test runs the small build of make demo.
 func TestDemoLosesNothingAndMissesNoSlot(t *testing.T) {
-	demo := buildProgram(t, demoProgram)
+	demo := buildProgram(t, slimProgram)
 	t.Parallel()
 	paceStart(4)
 	out, err := exec.CommandContext(t.Context(), demo, "demo", "--duration=36s",

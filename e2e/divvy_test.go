@@ -248,3 +248,14 @@ func startSingleNode(t *testing.T, cfg testbed.FleetConfig) (*fixture, *divvy) {
 	fx.awaitReceived(1)
 	return fx, d
 }
+
+// grepLog returns the matching lines from the logs of all processes of d.
+func (d *divvy) grepLog(pattern string) []string {
+	d.fx.t.Helper()
+	text, err := os.ReadFile(d.path("log"))
+	if err != nil {
+		d.fx.t.Fatal(err)
+	}
+	re := regexp.MustCompile(pattern)
+	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !re.MatchString(line) })
+}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -240,4 +241,26 @@ func describeScrapes(list []testbed.Scrape) (text string) {
 		text += fmt.Sprintf("%s/%d at %s ", s.Target, s.Seq, s.Time.Format("15:04:05.000"))
 	}
 	return text
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fetchBody returns the response body, or an error if the status is not 200.
+func fetchBody(url string) ([]byte, error) {
+	client := http.Client{Transport: directTransport, Timeout: time.Minute} // a count of distinct lines takes seconds of CPU time
+	resp, err := client.Get(url)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s", resp.Status, body)
+	}
+	return body, err
 }

@@ -303,13 +303,6 @@ func addObjects(t *testing.T, api *kubetest.Server, namespace string) {
 	api.SetSecret(namespace, "one", map[string]string{"password": "hush"})
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // formatSelectorConfig is formatKubeComponents limited to one namespace, and to pods with the label
 // app=web.
 func formatSelectorConfig(t *testing.T, namespace string) string {

@@ -1,12 +1,9 @@
 package e2e
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -70,28 +67,4 @@ func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 			t.Errorf("%s: %d lines came; want %d", name, got[name], want[name])
 		}
 	}
-}
-
-// startCkit runs e2e/ckit until the test ends, and returns its address.
-func startCkit(t *testing.T, listen, name string, join ...string) string {
-	t.Helper()
-	program := buildProgram(t, ckitProgram)
-	cmd := exec.Command(program, "-name", name, "-listen", listen, "-join", strings.Join(join, ","))
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		t.Fatalf("%s does not start: %v", name, err)
-	}
-	return strings.TrimSpace(line)
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httputil"
@@ -57,21 +56,6 @@ func startVictoriaLogs(l *logFixture) *victoriaLogs {
 }
 
 func (v *victoriaLogs) get(path string) ([]byte, error) { return fetchBody(v.url + path) }
-
-// fetchBody returns the response body, or an error if the status is not 200.
-func fetchBody(url string) ([]byte, error) {
-	client := http.Client{Transport: directTransport, Timeout: time.Minute} // a count of distinct lines takes seconds of CPU time
-	resp, err := client.Get(url)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", resp.Status, body)
-	}
-	return body, err
-}
 
 // countLines returns the total and distinct numbers of stored lines.
 func (v *victoriaLogs) countLines() (lines, different int) {

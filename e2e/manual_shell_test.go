@@ -48,7 +48,7 @@ func readShellBlocks(t *testing.T, path string) (blocks []shellBlock) {
 }
 
 var (
-	runCommand       = regexp.MustCompile(`(?m)^ *(\./)?divvy run (.*\\\n)*.*`)
+	runCommand       = regexp.MustCompile(`(?m)^ *(\./)?divvy(-slim)? run (.*\\\n)*.*`)
 	backgroundSuffix = regexp.MustCompile(`& *(#.*)?$`)
 	listenFlag       = regexp.MustCompile(`--server\.http\.listen-addr=(\S+)`)
 )
@@ -79,7 +79,12 @@ trap 'echo "$0:$LINENO: exit code $?"' ERR
 trap 'echo >&3' EXIT
 
 # CI runs the other targets itself.
-make() { if [ "$1" = build ]; then ln -sf "$(command -v divvy)" divvy; fi; }
+make() {
+	case $1 in
+	build) ln -sf "$(command -v divvy)" divvy ;;
+	demo) ln -sf "$SLIM" divvy-slim ;;
+	esac
+}
 
 foreground() { (echo "$BASHPID $*" >&3; exec "$@"); }
 
@@ -179,9 +184,12 @@ func (term *terminal) startShell(ctx context.Context, page, script string) (shel
 		t.Fatal(err)
 	}
 
+	slim, pathErr := filepath.Abs("../" + slimProgram)
+	check(t, pathErr)
+
 	shell = exec.CommandContext(ctx, "bash", "-c", pageShell, page, scriptPath)
 	shell.Dir = term.dir
-	shell.Env = []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(*binary) + ":" + os.Getenv("PATH")}
+	shell.Env = []string{"HOME=" + t.TempDir(), "SLIM=" + slim, "PATH=" + filepath.Dir(*binary) + ":" + os.Getenv("PATH")}
 	shell.Stdout, shell.Stderr = screen, screen
 	shell.ExtraFiles = []*os.File{reportWriter}
 	if err := shell.Start(); err != nil {

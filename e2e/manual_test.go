@@ -66,6 +66,7 @@ var manualPages = []manualPage{
 			{"the differences are reported", "", hasFile("differences.txt", "zpages")},
 		},
 	},
+	{path: "docs/builds.md"},
 	{path: "docs/kubernetes.md"},
 	{path: "docs/aggregation.md"},
 	{
@@ -96,6 +97,9 @@ var manualPages = []manualPage{
 // The commands of a page work when a user pastes them into one shell, and have the results that the
 // page describes. A block below a comment <!-- needs: … --> is not run.
 func TestCommandsOfTheManualWork(t *testing.T) {
+	if os.Getenv(sandboxVariable) == "" {
+		buildProgram(t, slimProgram)
+	}
 	t.Parallel()
 	for _, page := range manualPages {
 		t.Run(filepath.Base(page.path), func(t *testing.T) {

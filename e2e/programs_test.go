@@ -1,8 +1,11 @@
 package e2e
 
 import (
+	"bufio"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -14,7 +17,8 @@ const (
 	kubeStateProgram    = ".cache/kube-state-metrics"
 	ckitProgram         = ".cache/ckit"
 	profiledProgram     = ".cache/profiled"
-	demoProgram         = ".cache/demo/divvy"
+	slimProgram         = "divvy-slim"
+	customProgram       = ".cache/custom"
 )
 
 // buildMu keeps two tests from building the same program at once.
@@ -36,4 +40,28 @@ func buildProgram(t *testing.T, target string) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// startCkit runs e2e/ckit until the test ends, and returns its address.
+func startCkit(t *testing.T, listen, name string, join ...string) string {
+	t.Helper()
+	program := buildProgram(t, ckitProgram)
+	cmd := exec.Command(program, "-name", name, "-listen", listen, "-join", strings.Join(join, ","))
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+	line, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil {
+		t.Fatalf("%s does not start: %v", name, err)
+	}
+	return strings.TrimSpace(line)
 }

@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -44,7 +45,8 @@ type Release struct {
 type Binary struct {
 	OS, Arch string
 	Path     string
-	Tags     string // build tags, set for the full variant; it gets packages and an image only if it is the only binary
+	Tags     string // build tags, set for the full variant
+	IsSlim   bool
 	info     *buildinfo.BuildInfo
 }
 
@@ -53,6 +55,9 @@ func (r *Release) nameFiles(b Binary) string {
 	variant := "divvy"
 	if b.Tags != "" {
 		variant = "divvy-full"
+	}
+	if b.IsSlim {
+		variant = "divvy-slim"
 	}
 	return fmt.Sprintf("%s-%s-%s-%s", variant, strings.TrimPrefix(r.Version, "v"), b.OS, b.Arch)
 }
@@ -101,7 +106,7 @@ func openBinary(arg string) (Binary, error) {
 	if err != nil {
 		return Binary{}, err
 	}
-	b := Binary{OS: system, Arch: arch, Path: path, info: info}
+	b := Binary{OS: system, Arch: arch, Path: path, IsSlim: strings.HasSuffix(info.Path, "/divvy-slim"), info: info}
 	for _, s := range info.Settings {
 		if s.Key == "-tags" {
 			b.Tags = s.Value
@@ -113,7 +118,8 @@ func openBinary(arg string) (Binary, error) {
 	return b, nil
 }
 
-// Pack writes all release files for the given binaries.
+// Pack writes all release files for the given binaries. The packages and the image have the first
+// binary of their platform.
 func (r *Release) Pack(binaries []Binary) error {
 	if len(binaries) == 0 {
 		return errors.New("no binary is named")
@@ -134,7 +140,8 @@ func (r *Release) Pack(binaries []Binary) error {
 		if err := errors.Join(r.writeArchive(b), r.writeSBOM(b)); err != nil {
 			return err
 		}
-		if b.OS != "linux" || (b.Tags != "" && len(binaries) > 1) {
+		isSecondVariant := slices.ContainsFunc(linux, func(other Binary) bool { return other.Arch == b.Arch })
+		if b.OS != "linux" || isSecondVariant {
 			continue
 		}
 		linux = append(linux, b)

@@ -1,12 +1,10 @@
+//go:build !demo
+
 package main
 
 import (
+	"github.com/divvy-collector/divvy"
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/internal/cmd/cli"
-	"github.com/divvy-collector/divvy/internal/cmd/standard"
 )
 
-func main() {
-	standard.ConfigureLibraries()
-	cli.Main(standard.Variant(components.All()))
-}
+func main() { divvy.Main(components.All()...) }

@@ -23,6 +23,9 @@ func (k *kind) findDefects(arguments any) []kinds.Defect {
 	m := values{}
 	_ = k.schema().translate(reflect.ValueOf(arguments), m) // the kind's Check reports its errors
 	defects := replaceUnusable(m)
+	if k.isAdded {
+		return defects
+	}
 
 	hostnames, _ := ensureSection(m, []string{"resolver", "static"})["hostnames"].([]string)
 	if slices.Contains(hostnames, "") {

@@ -229,12 +229,6 @@ var extraAttributes = map[string][]extraAttribute{
 	"otelcol.processor.resourcedetection ec2": {
 		{"fail_on_missing_metadata", []string{"fail_on_missing_metadata"}, boolType, nil},
 	},
-	"otelcol.exporter.otlp sending_queue":          {maxBytes},
-	"otelcol.exporter.otlphttp sending_queue":      {maxBytes},
-	"otelcol.exporter.loadbalancing sending_queue": {maxBytes},
-	"otelcol.exporter.kafka sending_queue":         {maxBytes},
-	"otelcol.exporter.syslog sending_queue":        {maxBytes},
-	"otelcol.exporter.zipkin sending_queue":        {maxBytes},
 	"otelcol.exporter.kafka ": {
 		{"topic", []string{"topic"}, stringType, nil},
 		{"encoding", []string{"encoding"}, stringType, nil},

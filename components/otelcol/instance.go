@@ -33,6 +33,7 @@ type instance struct {
 // An instanceSpec holds the translated arguments without the outputs. A change of it replaces the
 // upstream component.
 type instanceSpec struct {
+	addedKind  string // the name of a type from a user's program, or ""
 	values     values
 	files      namedfiles.Version
 	extensions []*otel.Extension
@@ -55,6 +56,9 @@ func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, 
 		files:      namedfiles.Stat(args),
 		extensions: findExtensions(reflect.ValueOf(args)),
 		signals:    [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0},
+	}
+	if k.isAdded {
+		p.addedKind = k.name
 	}
 	return otel.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
 }
@@ -200,6 +204,9 @@ func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any
 // describeEndpoint returns the exporter's destination for display.
 func (i instanceSpec) describeEndpoint() string {
 	url, _ := i.values["endpoint"].(string)
+	if i.addedKind != "" {
+		return cmp.Or(url, i.addedKind)
+	}
 	if brokers, ok := i.values["brokers"].([]string); ok {
 		return "kafka://" + cmp.Or(brokers...)
 	}

@@ -64,6 +64,7 @@ type kind struct {
 	isClient       bool                // a receiver that fetches its data, and opens no port
 	traits         trait.Set           // in addition to those that declareRole derives
 	needsNetwork   bool                // a processor that queries other services
+	isAdded        bool                // comes from a user's program, so its side effects and the meaning of its settings are unknown
 	isSingleton    bool                // has a clustering block: see singleton
 
 	delegatesDeltas bool // has a deltaBypass
@@ -247,12 +248,7 @@ func Kinds() []kinds.Kind {
 		receiverPrometheus(),
 	}
 	for _, k := range listCollectorKinds() {
-		kind := k.toComponentKind()
-		kind.OpensPorts = k.opensPorts()
-		if k.cachesCredentials() {
-			kind = kind.WatchCredentials()
-		}
-		all = append(all, kind)
+		all = append(all, k.toComponentKind())
 	}
 
 	for i := range all {
@@ -266,7 +262,7 @@ func Kinds() []kinds.Kind {
 // Servers read theirs in each handshake. Authenticators watch some of their files, but lose track
 // of one that is deleted and created again.
 func (k *kind) cachesCredentials() bool {
-	return k.hasQueue || k.isBalancer || k.isClient || k.isInNamespace("auth")
+	return k.hasQueue || k.isBalancer || k.isClient || k.isAdded || k.isInNamespace("auth")
 }
 
 // isInNamespace reports whether the component is in a namespace, such as "exporter".
@@ -284,6 +280,8 @@ func (k *kind) declareRole(described kinds.Kind) kinds.Kind {
 	switch {
 	case k.isInNamespace("receiver"):
 		return described.As(accounting.RoleSource, traits)
+	case k.isInNamespace("processor") && k.isAdded:
+		return described.As(accounting.RoleProcessor, traits, trait.Defers)
 	case k.isInNamespace("processor") && k.needsNetwork:
 		return described.As(accounting.RoleProcessor, traits, trait.Defers, trait.OnlyReads)
 	case k.isInNamespace("processor"):
@@ -352,6 +350,10 @@ func (k *kind) toComponentKind() kinds.Kind {
 	}
 
 	described := k.declareRole(d.Kind())
+	described.OpensPorts = k.opensPorts()
+	if k.cachesCredentials() {
+		described = described.WatchCredentials()
+	}
 	if !isExtension {
 		described = described.Shows(live.OpenTelemetry)
 	}

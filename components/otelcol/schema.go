@@ -64,7 +64,12 @@ func deriveSchema(kind, path string, t reflect.Type, ancestors []reflect.Type, e
 	d := schemaBuilder{kind: kind, path: path, ancestors: append(slices.Clone(ancestors), t)}
 	d.addStructFields(t, nil)
 
-	for _, e := range extraAttributes[kind+" "+strings.TrimSuffix(path, ".")] {
+	attributes := extraAttributes[kind+" "+strings.TrimSuffix(path, ".")]
+	queuesInMemory := kind == "otelcol.exporter.debug" || kind == prometheusServerName
+	if path == "sending_queue." && !queuesInMemory {
+		attributes = []extraAttribute{maxBytes}
+	}
+	for _, e := range attributes {
 		d.appendField(field{name: e.name, key: e.key, convert: e.convert}, reflect.PointerTo(e.typ), "attr,optional")
 	}
 	for _, name := range extraBlocks[kind+" "+path] {

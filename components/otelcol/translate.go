@@ -159,10 +159,7 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 
 	cfg, err := k.decodeConfig(portable)
 	if err == nil && k.hasQueue {
-		withoutQueue := maps.Clone(m)
-		withoutQueue["sending_queue"] = values{"enabled": false}
-		withoutQueue["retry_on_failure"] = values{"enabled": false}
-		cfg, err = k.decodeConfig(withoutQueue)
+		cfg, err = k.decodeConfig(k.disableQueue(m))
 	}
 
 	if err == nil && k.check != nil {
@@ -175,6 +172,20 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 		cfg, err = k.unmarshalConfig(m)
 	}
 	return cfg, m, k.schema().translateError(err)
+}
+
+// queueBlocks are the settings with which upstream exporters keep or repeat requests themselves.
+var queueBlocks = []string{"sending_queue", "remote_write_queue", "retry_on_failure"}
+
+// disableQueue returns m for an exporter that sends each request once, and returns its result.
+func (k *kind) disableQueue(m values) values {
+	m = maps.Clone(m)
+	for _, f := range k.schema().fields {
+		if slices.Contains(queueBlocks, f.name) {
+			m[f.name] = values{"enabled": false}
+		}
+	}
+	return m
 }
 
 func (k *kind) decodeConfig(m values) (component.Config, error) {

@@ -3,8 +3,12 @@ package build
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
+	"strings"
 
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -32,6 +36,26 @@ type Variant struct {
 
 	// ServeEditor runs the language server until its input ends.
 	ServeEditor func(EditorConfig) error
+}
+
+// kindName matches the names that a configuration can use for a component type.
+var kindName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*)+$`)
+
+// Validate returns an error for each component type whose name is invalid or repeated.
+func (v Variant) Validate() error {
+	var errs []error
+	isListed := map[string]bool{}
+	for _, k := range v.Kinds {
+		switch {
+		case isListed[k.Name]:
+			errs = append(errs, fmt.Errorf("divvy.Main got the component type %q twice; rename or remove one", k.Name))
+		case !kindName.MatchString(k.Name), strings.HasPrefix(k.Name, "import."):
+			errs = append(errs, fmt.Errorf("divvy.Main got the invalid component name %q; join two or more identifiers "+
+				"with dots, as in acme.source.orders, and do not begin with import", k.Name))
+		}
+		isListed[k.Name] = true
+	}
+	return errors.Join(errs...)
 }
 
 // A ZoneWatcher finds the zones of the Kubernetes nodes: see topology.Watcher.

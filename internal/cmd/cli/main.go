@@ -36,6 +36,11 @@ func (c console) language() configfile.Language { return node.DefaultConfig(c.va
 // execute runs one command line and returns the exit code: 0 on success and 1 on failure, unless
 // the command defines further codes. Errors are written to con.err.
 func execute(args []string, con console) int {
+	if err := con.variant.Validate(); err != nil {
+		fmt.Fprintf(con.err, "Error: %s\n", err)
+		return 1
+	}
+
 	root := newRoot(con)
 	root.SetArgs(args)
 	command, err := root.ExecuteC()

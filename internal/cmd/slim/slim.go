@@ -1,6 +1,6 @@
 // Package slim defines divvy-slim, the build for hosts and small clusters.
 //
-// Invariant: it links no library of Kubernetes or of the OpenTelemetry Collector.
+// Invariant: it links no client of Kubernetes, and no library of the OpenTelemetry Collector.
 package slim
 
 import (

@@ -1,0 +1,3 @@
+module example.org/custom
+
+go 1.26.5
