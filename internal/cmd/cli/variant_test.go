@@ -1,5 +1,19 @@
 package cli
 
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/divvy-collector/divvy/components"
+	"github.com/divvy-collector/divvy/internal/cmd/build"
+	"github.com/divvy-collector/divvy/internal/cmd/slim"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
 func executeWith(variant build.Variant, args ...string) (output string, code int) {
 	var out bytes.Buffer
 	code = execute(args, console{variant: variant, out: &out, err: &out})
@@ -69,10 +83,7 @@ func TestSlimConvertsAsTheStandardBuild(t *testing.T) {
 
 		want, _ := executeWith(testVariant(), "convert", "a.yaml")
 		if got, code := executeWith(slim.Variant(), "convert", "a.yaml"); code != 0 || got != want {
-			t.Errorf("exit code %d:
-%s
-want:
-%s", code, got, want)
+			t.Errorf("exit code %d:\n%s\nwant:\n%s", code, got, want)
 		}
 	}
 }

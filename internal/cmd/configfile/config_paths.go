@@ -10,20 +10,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A mergedConfig describes the parts of a Collector's configuration that a single path cannot. Its
+// A Merged describes the parts of a Collector's configuration that a single path cannot. Its
 // zero value describes a configuration that is only that path.
-type mergedConfig struct {
+type Merged struct {
 	Overlays []string          // names of the parts after the first, in order
 	Inline   map[string][]byte // content of the parts that are not files, by name
 }
 
 // ListNames returns the names of all parts, given that of the first.
-func (m mergedConfig) ListNames(first string) []string {
+func (m Merged) ListNames(first string) []string {
 	return append([]string{first}, m.Overlays...)
 }
 
 // Describe returns the name of the whole configuration for messages.
-func (m mergedConfig) Describe(first string) string {
+func (m Merged) Describe(first string) string {
 	return strings.Join(m.ListNames(first), " + ")
 }
 
@@ -45,7 +45,7 @@ func AddConfigFlag(cmd *cobra.Command, locations *[]string) {
 }
 
 // ApplyCollectorFlags adds a part for each --set, and checks the feature gates.
-func (m *mergedConfig) ApplyCollectorFlags(cmd *cobra.Command) error {
+func (m *Merged) ApplyCollectorFlags(cmd *cobra.Command) error {
 	gates, _ := cmd.Flags().GetStringSlice("feature-gates") // AddConfigFlag has defined both flags
 	for _, gate := range gates {
 		if strings.TrimLeft(gate, "+-") != profilesGate {
@@ -73,7 +73,7 @@ var locationScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]+):`)
 
 // ParseLocations returns the name of the first part of a configuration, and its other parts. They
 // are given either as paths or as values of --config; one of the two must not be empty.
-func ParseLocations(paths, locations []string) (first string, m mergedConfig, err error) {
+func ParseLocations(paths, locations []string) (first string, m Merged, err error) {
 	if len(paths) > 0 && len(locations) > 0 {
 		return "", m, errors.New("the order of the files is ambiguous; name all of them with --config, or none")
 	}

@@ -2,6 +2,7 @@ package configfile
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // converters maps the name of each supported format to its converter.
@@ -32,9 +34,9 @@ func CheckFormat(format string) error {
 	return nil
 }
 
-// A convertedConfig is the result of a conversion. It is nil for a configuration in divvy's own
+// A Converted is the result of a conversion. It is nil for a configuration in divvy's own
 // format.
-type convertedConfig struct {
+type Converted struct {
 	convert.Result
 	name  string
 	texts map[string][]byte // the original files and the files that they include, by name
@@ -51,19 +53,24 @@ func DetectFormat(first string, files map[string][]byte) string {
 }
 
 // WriteNotes lists the differences between the original and the converted configuration.
-func (c *convertedConfig) WriteNotes(w io.Writer) {
+func (c *Converted) WriteNotes(w io.Writer) {
 	for _, n := range c.Notes {
 		fmt.Fprintf(w, "%s, %s\n", c.NameFileOf(n), n)
 	}
 }
 
 // NameFileOf returns the name of the file that a note refers to.
-func (c *convertedConfig) NameFileOf(n convert.Note) string { return cmp.Or(n.File, c.name) }
+func (c *Converted) NameFileOf(n convert.Note) string { return cmp.Or(n.File, c.name) }
 
 // Convert decodes and converts the content of the files. An invalid configuration is an error,
 // unless r.bypass allows omitting the invalid parts.
-func (r *Reader) Convert(first string, files map[string][]byte) (*convertedConfig, error) {
-	f := &convertedConfig{name: first, texts: map[string][]byte{}}
+func (r *Reader) Convert(first string, files map[string][]byte) (*Converted, error) {
+	isOfCollector := func(k component.Kind) bool { return k.Data == live.OpenTelemetry }
+	if r.Format == "otelcol" && !slices.ContainsFunc(r.Kinds, isOfCollector) {
+		return nil, errors.New("this build lacks the OpenTelemetry Collector; the standard build, divvy, has it")
+	}
+
+	f := &Converted{name: first, texts: map[string][]byte{}}
 	for _, name := range r.Merged.ListNames(first) {
 		plain, err := text.Decode(files[name])
 		if err != nil {
@@ -112,7 +119,7 @@ func (r *Reader) Convert(first string, files map[string][]byte) (*convertedConfi
 
 // findErrors returns the errors for which the original program would reject the configuration or,
 // if there are none, the errors that divvy's components find.
-func (c *convertedConfig) findErrors(language Language) diag.Diagnostics {
+func (c *Converted) findErrors(language Language) diag.Diagnostics {
 	if len(c.Mistakes) > 0 {
 		return c.Mistakes
 	}
@@ -123,7 +130,7 @@ func (c *convertedConfig) findErrors(language Language) diag.Diagnostics {
 }
 
 // readGlob reads the files that match a pattern, and records their content in texts.
-func (c *convertedConfig) readGlob(pattern string) (all []convert.File) {
+func (c *Converted) readGlob(pattern string) (all []convert.File) {
 	names, err := filepath.Glob(pattern)
 	if err != nil {
 		return []convert.File{{Name: pattern, Err: fmt.Errorf("read %s: %w", pattern, err)}}
@@ -153,7 +160,7 @@ func readIncludedFile(name string) convert.File {
 }
 
 // MapErrorPositions translates the positions in err from the converted text to the original file.
-func (c *convertedConfig) MapErrorPositions(err error) error {
+func (c *Converted) MapErrorPositions(err error) error {
 	ds := ExtractDiagnostics(err)
 	if c == nil || ds == nil {
 		return err

@@ -18,7 +18,7 @@ type Reader struct {
 	Format    string
 	Bypass    bool // use a converted configuration despite errors
 	extraArgs string
-	Merged    mergedConfig
+	Merged    Merged
 }
 
 // RegisterFlags binds r to fs.
@@ -51,7 +51,7 @@ func (r *Reader) Validate() error {
 
 // ReadConfig returns the files of the configuration at path, and the conversion result if it is in
 // another format.
-func (r *Reader) ReadConfig(path string) (map[string][]byte, *convertedConfig, error) {
+func (r *Reader) ReadConfig(path string) (map[string][]byte, *Converted, error) {
 	return r.ConvertSnapshot(path, r.ReadSnapshot(path))
 }
 
@@ -83,7 +83,7 @@ func (r *Reader) readPart(name string) (map[string][]byte, error) {
 }
 
 // ConvertSnapshot is ReadConfig for files that have been read already.
-func (r *Reader) ConvertSnapshot(path string, s Snapshot) (map[string][]byte, *convertedConfig, error) {
+func (r *Reader) ConvertSnapshot(path string, s Snapshot) (map[string][]byte, *Converted, error) {
 	if err := s.Validate(); err != nil {
 		return nil, nil, err
 	}
