@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
 
@@ -69,6 +70,7 @@ func compareWithStdlib(t *testing.T, d *Decoder, src []byte) {
 	got, err := d.Gzip(nil, src, Bounds{Bytes: maxTest})
 	switch {
 	case len(want) == maxTest && errors.Is(err, ErrLimit):
+	case errors.Is(err, ErrHeader) && hasReservedFlag(src):
 	case (err == nil) != (wantErr == nil):
 		t.Fatalf("error %v; compress/gzip has %v", err, wantErr)
 	case err == nil && !bytes.Equal(got, want):
@@ -232,4 +234,25 @@ func TestSecondBodyDoesNotAllocate(t *testing.T) {
 	if n > 0 || len(dst) != len(text) || cap(dst) > len(text)+len(text)/8 {
 		t.Errorf("%g allocations, %d of %d bytes used for %d", n, len(dst), cap(dst), len(text))
 	}
+}
+
+// Flags of a header: which parts follow its first ten bytes.
+const (
+	hasChecksum = 1 << (iota + 1)
+	hasExtra
+	hasName
+	hasComment
+)
+
+func TestDeadlineEndsABodyWithoutOutput(t *testing.T) {
+	src := bytes.Repeat(compress(nil, 6), 100_000)
+	if _, err := new(Decoder).Gzip(nil, src, Bounds{Bytes: 100, Deadline: time.Now()}); !errors.Is(err, ErrLate) {
+		t.Errorf("error %v", err)
+	}
+}
+
+// hasReservedFlag reports whether src has a header that RFC 1952 and Prometheus reject, but compress/gzip accepts.
+func hasReservedFlag(src []byte) bool {
+	members := bytes.Split(src, []byte{0x1f, 0x8b, 8})[1:]
+	return slices.ContainsFunc(members, func(rest []byte) bool { return len(rest) > 0 && rest[0]>>5 != 0 })
 }
