@@ -134,6 +134,10 @@ func (s *Servers) newHTTPServer(
 	return cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, options...)
 }
 
+// maxReadBuffer bounds read_buffer_size, which a burst of connections multiplies before the memory
+// budget can measure it.
+const maxReadBuffer = 64 << 10
+
 // ServeGRPC serves methods, each of which must belong to a different service.
 func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) error {
 	limited := *cfg
@@ -162,7 +166,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 		server.RegisterService(s.describeService(l, m, cfg.MaxRecvMsgSizeMiB<<20), nil)
 	}
 
-	s.running.Go(func() { _ = server.Serve(grpcListener{l}) })
+	s.running.Go(func() { _ = server.Serve(l) })
 	s.running.Go(func() {
 		defer l.Close()
 		<-s.ctx.Done()
