@@ -192,7 +192,7 @@ func (c *coordinator) listQueues() []*queueRunner {
 
 	if c.queue.role != mainRole {
 		isNoGuest := func(r *queueRunner) bool { return r.role != guestRole || isExcluded(r) }
-		guests := slices.DeleteFunc(c.set.side.listByTenant(c.queue.tenantHash), isNoGuest)
+		guests := slices.DeleteFunc(c.set.side.listByTenant(c.queue), isNoGuest)
 		return append(guests, c.queue)
 	}
 	return slices.DeleteFunc(c.set.listRunnersOf(mainRole, guestRole), isExcluded)

@@ -232,7 +232,10 @@ func (qs *queueSet) storeGuestRecords(ctx context.Context, h header, recs []queu
 
 	// The coordinator of the tenant's own queue orders its guest queues, so that queue must exist.
 	if r.tenantHash != "" && len(recs) > 0 {
-		own, err := qs.ensureSideQueue(qs.readTenant(recs[0]), anyQueue)
+		tenant := qs.readTenant(recs[0])
+		r.tenant.Store(&tenant)
+
+		own, err := qs.ensureSideQueue(tenant, anyQueue)
 		if err != nil {
 			return err
 		}
@@ -242,12 +245,17 @@ func (qs *queueSet) storeGuestRecords(ctx context.Context, h header, recs []queu
 	}
 
 	r.InheritSent(findSentUpTo(h, recs))
-	if err := r.appendRecords(recs, true); err != nil {
-		return err
+
+	// After a failed sync, the sender repeats a batch that is in the queue already.
+	if r.lastBatch != h.Batch {
+		if err := r.appendRecords(recs, true); err != nil {
+			return err
+		}
+		r.lastBatch = h.Batch
 	}
 
 	// The local queues must wait for these records before the sender stops announcing them.
-	qs.findCoordinator(r.tenantHash).announceChange()
+	qs.findCoordinator(r).announceChange()
 
 	// The sender deletes its copy after this response, so the records and the new directory
 	// must survive a power cut.

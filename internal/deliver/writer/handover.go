@@ -266,7 +266,7 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 		s.Origin = r.label
 	}
 	if prefix != unorderedPrefix {
-		s.coordinator = qs.findCoordinator(r.tenantHash)
+		s.coordinator = qs.findCoordinator(r)
 	}
 
 	// The empty request finds an unsuitable or dead peer quickly, and without the risk of a duplicate.

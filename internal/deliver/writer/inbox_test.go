@@ -4,9 +4,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
+	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 func TestRepeatedLastFragmentStoresABatchAfterAnError(t *testing.T) {
@@ -32,5 +39,74 @@ func TestRepeatedLastFragmentStoresABatchAfterAnError(t *testing.T) {
 	}
 	if err := receive(half, len(data)); err != nil || !bytes.Equal(stored, data) {
 		t.Errorf("the second attempt stores %q and returns %v", stored, err)
+	}
+}
+
+func TestAFailedSyncDoesNotAppendABatchTwice(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.start("a", nil)
+		b := f.start("b", nil)
+		f.startOutage()
+		if err := f.write(t.Context(), "a", "/0"); err != nil {
+			t.Fatal(err)
+		}
+
+		var hasWritten atomic.Bool
+		b.disk.Intercept(func(op vfs.Op) error {
+			if op.Kind == vfs.Write && strings.HasSuffix(op.Name, ".log") {
+				hasWritten.Store(true)
+			}
+			if op.Kind == vfs.Sync && hasWritten.Load() {
+				return syscall.EIO
+			}
+			return nil
+		})
+		f.stop("a")
+		f.wait(time.Second)
+
+		if got := b.status().Backlog; got != 1 || !hasWritten.Load() {
+			t.Errorf("the peer has %d copies of the sample; a sync has failed: %t", got, hasWritten.Load())
+		}
+	})
+}
+
+func TestTenantsWithTheSameHashDoNotWaitForEachOther(t *testing.T) {
+	const denied, recovering = "team-49723", "team-80531"
+	if hashTenantName(denied) != hashTenantName(recovering) {
+		t.Fatal("the hashes differ")
+	}
+
+	for _, restarts := range []bool{false, true} {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			deny := func(tenants ...string) {
+				f.setFault(func(_, _, tenant string) deliver.Answer {
+					if slices.Contains(tenants, tenant) {
+						return deliver.Answer{Outcome: deliver.Barred, Text: "no such tenant"}
+					}
+					return deliver.Answer{}
+				})
+			}
+
+			f.start("a", nil)
+			b := f.start("b", nil)
+			deny(denied, recovering)
+			for _, tenant := range []string{"good", denied, recovering} {
+				if err := f.write(t.Context(), "a", tenant+"/0"); err != nil {
+					t.Fatal(err)
+				}
+				f.wait(10 * time.Second)
+			}
+			f.stop("a")
+			if restarts {
+				b = f.start("b", f.kill("b"))
+			}
+
+			deny(denied)
+			f.wait(time.Minute)
+			queues := b.Handlers()[0].ListTenantQueues(time.Now())
+			if f.countMissing(recovering) > 0 || queues[recovering].Backlog != 0 || queues[denied].Backlog != 1 {
+				t.Errorf("restart %t: %d samples are missing; queues: %+v", restarts, f.countMissing(recovering), queues)
+			}
+		})
 	}
 }

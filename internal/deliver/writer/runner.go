@@ -32,15 +32,17 @@ const (
 type queueRunner struct {
 	*deliver.Endpoint
 	role        queueRole
-	name        string       // the same on all nodes
-	dir         string       // of the queue
-	marker      string       // the file that makes the next process open a side queue
-	label       string       // the tenant, or the node that the backlog came from
-	coordinator *coordinator // only for the main and tenant roles in a cluster
-	unordered   bool         // a guest queue that waits for no other, and for which none waits
-	tenantHash  string       // set for the queue of a tenant and its guest queues: see hashTenantName
-	lastBarrier atomic.Int64 // the latest one that such a queue has received from another
-	series      seriesIndex  // of a queue of series
+	name        string                 // the same on all nodes
+	dir         string                 // of the queue
+	marker      string                 // the file that makes the next process open a side queue
+	label       string                 // the tenant, or the node that the backlog came from
+	coordinator *coordinator           // only for the main and tenant roles in a cluster
+	unordered   bool                   // a guest queue that waits for no other, and for which none waits
+	tenantHash  string                 // set for the queue of a tenant and its guest queues: see hashTenantName
+	lastBarrier atomic.Int64           // the latest one that such a queue has received from another
+	tenant      atomic.Pointer[string] // of such a queue; nil until a guest queue has a record
+	lastBatch   int                    // the latest one in a guest queue; guarded by incomingStream.storing
+	series      seriesIndex            // of a queue of series
 	progress    queueProgress
 	load        func(context.Context, *queue.Log)
 	openTimeout time.Duration
@@ -84,6 +86,14 @@ func (qs *queueSet) newRunner(role queueRole, name, root string, log *slog.Logge
 	switch role {
 	case mainRole:
 		r.load = qs.loadMainQueue
+	case tenantRole:
+		r.tenant.Store(new(strings.TrimPrefix(name, qs.side.nameTenantQueue(""))))
+	case guestRole:
+		r.load = func(_ context.Context, q *queue.Log) {
+			if r.tenantHash != "" {
+				q.Last(seriesTailBytes, func(rec queue.Record) { r.tenant.Store(new(qs.readTenant(rec))) })
+			}
+		}
 	case seriesRole:
 		r.load = func(_ context.Context, q *queue.Log) {
 			q.Last(seriesTailBytes, func(rec queue.Record) { qs.indexRecord(r, rec) })

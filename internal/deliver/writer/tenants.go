@@ -173,10 +173,21 @@ func hashTenantName(tenant string) string {
 	return (tenantPrefix + base32.StdEncoding.EncodeToString(sum[:5]))[:tenantHashLength]
 }
 
-// listByTenant returns the queue of a tenant and its guest queues.
-func (s *sideQueues) listByTenant(hash string) (list []*queueRunner) {
+// sharesTenant reports whether two queues belong to one tenant. The hash has only 30 bits, so it decides
+// only while a name is unknown.
+func (r *queueRunner) sharesTenant(other *queueRunner) bool {
+	if r.tenantHash != other.tenantHash {
+		return false
+	}
+
+	a, b := r.tenant.Load(), other.tenant.Load()
+	return a == nil || b == nil || *a == *b
+}
+
+// listByTenant returns the queue of a tenant and its guest queues, given one of them.
+func (s *sideQueues) listByTenant(of *queueRunner) (list []*queueRunner) {
 	for _, r := range s.list() {
-		if r.tenantHash == hash {
+		if r.sharesTenant(of) {
 			list = append(list, r)
 		}
 	}
@@ -198,16 +209,16 @@ func (s *sideQueues) isDrained(r *queueRunner) bool {
 	if r.role != tenantRole {
 		return r.isEmpty()
 	}
-	return !slices.ContainsFunc(s.listByTenant(r.tenantHash), func(q *queueRunner) bool { return !q.isEmpty() })
+	return !slices.ContainsFunc(s.listByTenant(r), func(q *queueRunner) bool { return !q.isEmpty() })
 }
 
-// findCoordinator returns the coordinator that covers a queue with the given tenantHash, or nil.
-func (qs *queueSet) findCoordinator(tenantHash string) *coordinator {
-	if tenantHash == "" {
+// findCoordinator returns the coordinator that covers a queue, or nil.
+func (qs *queueSet) findCoordinator(of *queueRunner) *coordinator {
+	if of.tenantHash == "" {
 		return qs.main.coordinator
 	}
 
-	for _, r := range qs.side.listByTenant(tenantHash) {
+	for _, r := range qs.side.listByTenant(of) {
 		if r.role == tenantRole {
 			return r.coordinator
 		}
@@ -228,7 +239,7 @@ func (e *Endpoint) ListTenantQueues(now time.Time) map[string]TenantQueue {
 	queues := map[string]TenantQueue{}
 	for _, own := range qs.listRunnersOf(tenantRole) {
 		var sum deliver.Status
-		for _, r := range qs.side.listByTenant(own.tenantHash) {
+		for _, r := range qs.side.listByTenant(own) {
 			sum = sum.Plus(r.Status(deliver.Totals{}, now))
 		}
 		queues[own.label] = TenantQueue{Backlog: sum.Backlog, Lag: sum.Lag, Err: sum.Err}
