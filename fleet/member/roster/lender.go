@@ -31,12 +31,18 @@ func (ln *lender) lendTokens(now, effective time.Time, acquire, release []owner.
 
 	list := ln.planLoans(now, effective, acquire, release)
 	nodes := len(ln.table.peers.listAlive(now)) + 1
-	if len(list) > min(maxLoans, maxAllLoans/nodes) {
+	if len(acquire) > 0 && !fitsShare(list, nodes) {
 		return Full
 	}
 
 	ln.outbox.announceLoans(now, list)
 	return Taken
+}
+
+// fitsShare reports whether each of that many nodes may have these loans.
+func fitsShare(list []Loan, nodes int) bool {
+	size := len(appendEntry(nil, Entry{Loans: Loans{List: list}}))
+	return len(list) <= maxLoans && size <= maxLoanBytes/nodes
 }
 
 // planLoans returns this node's loans after a change, without the ones that have expired.

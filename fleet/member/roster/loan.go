@@ -33,9 +33,11 @@ func (l Loan) token() owner.Token { return owner.Token{At: l.At, Zone: l.Zone} }
 
 const (
 	// Loans enlarge the ring and each exchange of entries. With maxLoans, a node at most doubles its tokens.
-	// maxAllLoans without zones take about 3 MB of the 4 MiB that a message may have.
-	maxLoans    = 512     // of a node
-	maxAllLoans = 100_000 // of all nodes together
+	maxLoans = 512 // of a node
+
+	// maxLoanBytes limits the encoded loans of all nodes together. It is half of the 4 MiB that a message may
+	// have, because nodes keep their loans while the cluster grows.
+	maxLoanBytes = 2 << 20
 
 	// minUptimeToInherit is how long a crashed incarnation must have run for the next one to
 	// inherit its loans. They may have caused an earlier crash.

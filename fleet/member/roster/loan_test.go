@@ -171,3 +171,24 @@ func TestLoansOfTheFirstBuildAreRead(t *testing.T) {
 		t.Error("the encoding has changed")
 	}
 }
+
+func TestLoansOfAllNodesFitIntoAMessage(t *testing.T) {
+	const maxMessageBytes = 4 << 20
+
+	for _, nodes := range []int{50, 100, 250, 1000} {
+		for _, zone := range []string{"", "australia-southeast1-a", strings.Repeat("z", MaxZone)} {
+			e := newServingEntry(strings.Repeat("n", MaxName))
+			loan := Loan{At: 1, From: at(25), Since: at(25), Zone: zone}
+			for fitsShare(append(e.Loans.List, loan), nodes) {
+				e.Loans.List = append(e.Loans.List, loan)
+			}
+
+			for i := range e.Loans.List { // the end of a loan is never rejected
+				e.Loans.List[i].Until = at(30)
+			}
+			if size := nodes * len(appendEntry(nil, e)); size > maxMessageBytes || len(e.Loans.List) == 0 {
+				t.Errorf("%d nodes with %d loans in zone %q need %d bytes", nodes, len(e.Loans.List), zone, size)
+			}
+		}
+	}
+}
