@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
@@ -230,6 +231,24 @@ func TestStoppedPoolIgnoresBaselines(t *testing.T) {
 		}
 		if offered == 0 {
 			t.Error("a had no baseline")
+		}
+	})
+}
+
+func TestOnlyABaselineThatFitsAMessageCountsAsSent(t *testing.T) {
+	runCluster(t, 1, func(tc *testCluster) {
+		pool := tc.nodes["a"].pool
+		pool.mu.Lock()
+		defer pool.mu.Unlock()
+
+		for size, want := range map[int]float64{handover.MaxState - 1: 1, handover.MaxState: 0} {
+			before := testutil.ToFloat64(pool.set.metrics.sent)
+			step := handover.Step[deltaState]{Do: handover.Send, State: deltaState{base: make([]byte, size)}}
+			pool.applyStepLocked(handoverItem{s: &profileSource{}}, step)
+
+			if got := testutil.ToFloat64(pool.set.metrics.sent) - before; got != want {
+				t.Errorf("a baseline of %d bytes counts %v times", size, got)
+			}
 		}
 	})
 }
