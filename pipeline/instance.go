@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -212,6 +213,13 @@ func (i *instance) waitForExit(timeout time.Duration) bool {
 	case <-t.C:
 		return false
 	}
+}
+
+// markExitedEarly records that Run has failed, or has returned before it was stopped.
+func (i *instance) markExitedEarly(message string) {
+	i.host.store.mu.Lock()
+	defer i.host.store.mu.Unlock()
+	i.health = component.Health{State: component.Exited, Code: condition.ComponentExited, Message: message, Since: time.Now()}
 }
 
 func (i *instance) setHealth(s component.HealthState, message string) {

@@ -103,10 +103,10 @@ func (i *instance) run(ctx context.Context) {
 	case ctx.Err() != nil && isCleanExit:
 		i.setHealth(component.Exited, Stopped)
 	case err != nil:
-		i.setHealth(component.Exited, "exited: "+err.Error())
+		i.markExitedEarly("exited: " + err.Error())
 		i.host.env.Log.Error("component exited", "component", i.id, "err", err)
 	default:
-		i.setHealth(component.Exited, "exited")
+		i.markExitedEarly("exited")
 	}
 }
 

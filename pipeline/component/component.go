@@ -227,7 +227,7 @@ type Health struct {
 	State   HealthState
 	Message string
 	Since   time.Time      // when the state was reported
-	Code    condition.Code // why the component is unhealthy; empty: only Message says that
+	Code    condition.Code // why the component is unhealthy or has exited early; empty: only Message says that
 
 	Extent condition.Extent // the failing items that make it unhealthy; zero: it fails as a whole
 }

@@ -286,11 +286,11 @@ func (inv *inventory) listConditions() []condition.Condition {
 
 // classifyHealth returns the code for a component that is unhealthy or has exited early, or "".
 func classifyHealth(h component.Health) condition.Code {
-	switch {
-	case h.State == component.Unhealthy:
+	switch h.State {
+	case component.Unhealthy:
 		return cmp.Or(h.Code, condition.ComponentUnhealthy)
-	case h.State == component.Exited && h.Message != pipeline.Stopped:
-		return condition.ComponentExited
+	case component.Exited:
+		return h.Code // empty if it was stopped
 	}
 	return ""
 }
