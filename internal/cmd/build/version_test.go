@@ -53,6 +53,8 @@ func TestChangelogAndChartHaveTheVersionOfTheSource(t *testing.T) {
 
 // Requests and configurations name the version that divvy --version shows.
 func TestVersionIsTheSameEverywhere(t *testing.T) {
+	PublishVersion()
+
 	want := Current().Version
 	if got := deliver.UserAgent(); got != "divvy/"+strings.TrimPrefix(want, "v") {
 		t.Errorf("user agent %s; want version %s", got, want)

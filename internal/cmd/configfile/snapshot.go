@@ -15,6 +15,7 @@ type Snapshot struct {
 	MustHaveText bool // loading fails if all files are blank
 }
 
+// Equals reports whether both have the same files and error.
 func (s Snapshot) Equals(other Snapshot) bool {
 	return maps.EqualFunc(s.Files, other.Files, bytes.Equal) && fmt.Sprint(s.Err) == fmt.Sprint(other.Err)
 }

@@ -1,6 +1,7 @@
 package standard
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"log/slog"
@@ -16,7 +17,7 @@ import (
 func cadvisorWarning() { klog.Warningf("no such cgroup") }
 
 func TestKlogRecordsHaveTheirLibraryAndLevel(t *testing.T) {
-	var out safeBuffer
+	var out bytes.Buffer
 	defer klog.CaptureState().Restore()
 	redirectKubernetesLog(slog.New(slog.NewTextHandler(&out, nil)))
 
@@ -36,7 +37,7 @@ func TestKlogRecordsHaveTheirLibraryAndLevel(t *testing.T) {
 }
 
 func TestKubeStateMetricsLogsNoNoise(t *testing.T) {
-	var out safeBuffer
+	var out bytes.Buffer
 	defer klog.CaptureState().Restore()
 	redirectKubernetesLog(slog.New(slog.NewTextHandler(&out, nil)))
 

@@ -201,23 +201,24 @@ func ParseScrapeTimeout(r *http.Request) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// A lazyHandler blocks scrapes until its handler is set. It allows a source to defer constructors
+// A LazyHandler blocks scrapes until its handler is set. It allows a source to defer constructors
 // that connect or start goroutines until the source runs.
-type lazyHandler struct {
+type LazyHandler struct {
 	ready   chan struct{}
 	handler http.Handler
 }
 
-func NewLazyHandler() *lazyHandler { return &lazyHandler{ready: make(chan struct{})} }
+// NewLazyHandler returns a handler that waits for SetHandler.
+func NewLazyHandler() *LazyHandler { return &LazyHandler{ready: make(chan struct{})} }
 
 // SetHandler sets the handler and unblocks the scrapes. It must be called at most once.
-func (l *lazyHandler) SetHandler(h http.Handler) {
+func (l *LazyHandler) SetHandler(h http.Handler) {
 	l.handler = h
 	close(l.ready)
 }
 
 // ServeHTTP waits for the handler and calls it, unless the request is cancelled first.
-func (l *lazyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *LazyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-l.ready:
 		l.handler.ServeHTTP(w, r)

@@ -19,6 +19,7 @@ func NewMetricsHandler(name string, collectors ...prometheus.Collector) http.Han
 	return NewGathererHandler(NewRegistry(name, collectors...))
 }
 
+// NewRegistry returns the registry of NewMetricsHandler. Without a name, it has no NAME_build_info.
 func NewRegistry(name string, collectors ...prometheus.Collector) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	if name != "" {

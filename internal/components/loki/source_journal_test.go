@@ -40,7 +40,7 @@ func decodeJournalArguments(t *testing.T, body string, vars map[string]any) (jou
 // metric that dashboards use.
 func TestJournalEntriesAreRelabelled(t *testing.T) {
 	dir := t.TempDir()
-	compressed, err := os.Open("../../logs/journal/testdata/compact.journal.gz")
+	compressed, err := os.Open("../../../logs/journal/testdata/compact.journal.gz")
 	if err != nil {
 		t.Fatal(err)
 	}
