@@ -27,6 +27,13 @@
 // end, and the caller passes the raw series. Only a response or the View proves that a node lacks
 // the component; a node that does not respond has it.
 //
+// A Node embeds one type for each job, and coordinates the events that concern several of them. Each
+// type uses only those in the rows below it, and none refers to the Node:
+//
+//	router (samples)    runWriter (outputs)    exchange (requests and responses)
+//	membership (peers and owners)              stateStore (checkpoints and other states)
+//	clock (time and schedule)                  shardTable (shards and placement)
+//
 // Invariant: only a Final continues a run, and only one node uses it, once. So a counter
 // never has two writers.
 //

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
@@ -13,6 +15,10 @@ const describeAfterGap = shard.Lookback / 2
 // maxBlockedBytes limits the queue of a shard after deliveryTimeout, to 32 MiB for all shards.
 const maxBlockedBytes = 128 << 10
 
+// maxStaged floats fit in the cache of a core.
+// Their indexes must fit in a uint16.
+const maxStaged = 16 << 10
+
 // An Input is the state that the caller keeps for each series that it adds.
 type Input struct {
 	wire.Series
@@ -21,149 +27,177 @@ type Input struct {
 	labelShard uint8 // its shard in the placement ByLabels; set by the first sample
 }
 
-// placeInput returns the index of an input's shard.
-func (n *Node) placeInput(in *Input) int {
-	if n.placement == wire.ByID {
-		return in.Group.Shard()
-	}
-	return int(in.labelShard)
+// A router puts samples into the queues of their shards, and seals the queues for sending.
+type router struct {
+	clock   *clock
+	table   *shardTable
+	members *membership
+	counts  *shard.Counts
+
+	// Floats are staged before they go to the queues. A scrape has few samples for each shard, so
+	// queueing them at once would miss the CPU's cache for most of them.
+	staged []stagedFloat
+	order  []uint16 // scratch space of sortByShard
+
+	scratch   []byte
+	sealAt    int64 // when unsent samples are sent next
+	hasUnsent bool
+}
+
+type stagedFloat struct {
+	wire.Series
+	t     int64
+	v     float64
+	shard uint8
 }
 
 // Add queues a float, or the staleness marker of any input.
-func (n *Node) Add(in *Input, t int64, v float64) {
-	n.noteSample(in, t)
-	n.stage.add(in.Series, uint8(n.placeInput(in)), t, v)
-	if n.stage.isFull() {
-		n.queueStaged()
+func (r *router) Add(in *Input, t int64, v float64) {
+	r.noteSample(in, t)
+	index := uint8(r.table.placeInput(in))
+	r.staged = append(r.staged, stagedFloat{Series: in.Series, t: t, v: v, shard: index})
+	if len(r.staged) == maxStaged {
+		r.queueStaged()
 	}
 }
 
 // AddHinted is like Add with a hint.
-func (n *Node) AddHinted(in *Input, t int64, v float64, hint wire.Hint) {
+func (r *router) AddHinted(in *Input, t int64, v float64, hint wire.Hint) {
 	if hint == 0 {
-		n.Add(in, t, v)
+		r.Add(in, t, v)
 		return
 	}
-	n.addSample(in, &wire.Sample{Series: in.Series, T: t, V: v, Hint: hint})
+	r.addSample(in, &wire.Sample{Series: in.Series, T: t, V: v, Hint: hint})
 }
 
 // AddHistogram queues a sample of an input whose group is from GroupID.ForHistogram.
-func (n *Node) AddHistogram(in *Input, t int64, h *histogram.FloatHistogram) {
-	n.AddHintedHistogram(in, t, h, 0)
+func (r *router) AddHistogram(in *Input, t int64, h *histogram.FloatHistogram) {
+	r.AddHintedHistogram(in, t, h, 0)
 }
 
 // AddHintedHistogram is like AddHistogram with a hint.
-func (n *Node) AddHintedHistogram(in *Input, t int64, h *histogram.FloatHistogram, hint wire.Hint) {
-	n.scratch = wire.AppendHistogram(n.scratch[:0], h)
-	if len(n.scratch) > wire.MaxHistogramBytes {
-		n.scratch = nil
-		n.plan.Counts.Invalid++
+func (r *router) AddHintedHistogram(in *Input, t int64, h *histogram.FloatHistogram, hint wire.Hint) {
+	r.scratch = wire.AppendHistogram(r.scratch[:0], h)
+	if len(r.scratch) > wire.MaxHistogramBytes {
+		r.scratch = nil
+		r.counts.Invalid++
 		return
 	}
-	n.addSample(in, &wire.Sample{Series: in.Series, T: t, Histogram: n.scratch, Hint: hint})
+	r.addSample(in, &wire.Sample{Series: in.Series, T: t, Histogram: r.scratch, Hint: hint})
 }
 
 // Withdraw ends an input that no rule takes any more. It has no effect if another node has added a
 // later sample.
-func (n *Node) Withdraw(in *Input) {
+func (r *router) Withdraw(in *Input) {
 	if in.Last != 0 {
 		// A shard ignores a sample that is not newer than its input. One millisecond more is enough, and
 		// stays before the next sample from any node.
-		n.addSample(in, &wire.Sample{Series: in.Series, T: in.Last + 1, IsWithdrawal: true})
+		r.addSample(in, &wire.Sample{Series: in.Series, T: in.Last + 1, IsWithdrawal: true})
 	}
 }
 
 // Rebase makes the value of a counter at time t its baseline, without counting its increase.
-func (n *Node) Rebase(in *Input, t int64) {
+func (r *router) Rebase(in *Input, t int64) {
 	// A withdrawal removes the baseline. It must be earlier than the value, which would be ignored otherwise.
-	n.addSample(in, &wire.Sample{Series: in.Series, T: t - 1, IsWithdrawal: true})
+	r.addSample(in, &wire.Sample{Series: in.Series, T: t - 1, IsWithdrawal: true})
 }
 
-func (n *Node) addSample(in *Input, sample *wire.Sample) {
-	n.noteSample(in, sample.T)
-	n.findShard(n.placeInput(in)).queue.Add(sample)
+func (r *router) addSample(in *Input, sample *wire.Sample) {
+	r.noteSample(in, sample.T)
+	r.table.findShard(r.table.placeInput(in)).queue.Add(sample)
 }
 
 // noteSample must precede the input's sample at time t.
-func (n *Node) noteSample(in *Input, t int64) {
+func (r *router) noteSample(in *Input, t int64) {
 	if in.Last == 0 {
-		index, _ := wire.ByLabels.FindShard(in.Group, n.cfg.FindDescriptor(in.Group))
+		index, _ := wire.ByLabels.FindShard(in.Group, r.table.cfg.FindDescriptor(in.Group))
 		in.labelShard = uint8(index)
 	}
 
-	mayBeLost := in.Last <= n.describeUntil && in.Last <= n.findShard(n.placeInput(in)).describeUntil
+	mayBeLost := in.Last <= r.table.describeUntil && in.Last <= r.table.findShard(r.table.placeInput(in)).describeUntil
 	if in.Last == 0 || mayBeLost || t-in.Last > describeAfterGap {
-		n.findShard(n.placeInput(in)).queue.Describe(in.Group, n.cfg.FindDescriptor(in.Group))
+		r.table.findShard(r.table.placeInput(in)).queue.Describe(in.Group, r.table.cfg.FindDescriptor(in.Group))
 	}
 
 	in.Last = t
-	n.hasUnsent = n.hasUnsent || !n.ownsAll
+	r.hasUnsent = r.hasUnsent || !r.members.ownsAll
 }
 
 // Describe queues the descriptor of a group. The caller must call it when the descriptor of a group
 // with earlier samples changes.
-func (n *Node) Describe(id wire.GroupID) {
-	text := n.cfg.FindDescriptor(id)
-	index, _ := n.placement.FindShard(id, text)
-	n.findShard(index).queue.Describe(id, text)
-}
-
-// repeatDescriptors makes the next sample of each input of a shard queue its descriptor.
-func (n *Node) repeatDescriptors(s *localShard) {
-	s.describeUntil = n.now
-	n.describeUntil = max(n.describeUntil, n.now)
+func (r *router) Describe(id wire.GroupID) {
+	text := r.table.cfg.FindDescriptor(id)
+	index, _ := r.table.placement.FindShard(id, text)
+	r.table.findShard(index).queue.Describe(id, text)
 }
 
 // queueStaged must precede any use of the samples in the queues.
-func (n *Node) queueStaged() {
-	for _, i := range n.stage.sortByShard() {
-		f := &n.stage.floats[i]
-		n.findShard(int(f.shard)).queue.AddFloat(f.Series, f.t, f.v)
+func (r *router) queueStaged() {
+	for _, i := range r.sortByShard() {
+		f := &r.staged[i]
+		r.table.findShard(int(f.shard)).queue.AddFloat(f.Series, f.t, f.v)
 	}
-	n.stage.floats = n.stage.floats[:0]
+	r.staged = r.staged[:0]
 }
 
-func (n *Node) findShard(index int) *localShard {
-	if index >= len(n.shards) {
-		index %= len(n.shards)
+// sortByShard returns the indexes of the staged floats, after a stable counting sort.
+func (r *router) sortByShard() []uint16 {
+	if len(r.staged) == 0 {
+		return nil
 	}
-	return &n.shards[index]
+
+	var next [wire.Shards + 1]int32 // the position of each shard's next float
+	for i := range r.staged {
+		next[int(r.staged[i].shard)+1]++
+	}
+	for index := range wire.Shards {
+		next[index+1] += next[index]
+	}
+
+	order := slices.Grow(r.order[:0], len(r.staged))[:len(r.staged)]
+	for i := range r.staged {
+		index := r.staged[i].shard
+		order[next[index]] = uint16(i)
+		next[index]++
+	}
+	r.order = order
+	return order
 }
 
 // sealQueues periodically prepares the samples of other nodes' shards for sending, and drops those
 // that cannot be delivered.
-func (n *Node) sealQueues() {
-	isDue := n.now >= n.sealAt || n.isStopping
+func (r *router) sealQueues() {
+	isDue := r.clock.now >= r.sealAt || r.members.isStopping
 	if isDue {
-		period := n.chooseSendPeriod()
-		n.sealAt = (n.now/period + 1) * period
-		n.hasUnsent = false
+		period := r.chooseSendPeriod()
+		r.sealAt = (r.clock.now/period + 1) * period
+		r.hasUnsent = false
 	}
 
-	for i := range n.shards {
-		s := &n.shards[i]
+	for i := range r.table.shards {
+		s := &r.table.shards[i]
 		if s.isOwned {
 			continue
 		}
 		if isDue {
 			s.queue.Seal()
 		}
-		n.dropUndeliverable(s)
+		r.dropUndeliverable(s)
 	}
 }
 
 // chooseSendPeriod returns the time between two requests to a peer. It is a second, or longer with
 // a long delay or in a large cluster, but always leaves time for retries within the delay.
-func (n *Node) chooseSendPeriod() int64 {
+func (r *router) chooseSendPeriod() int64 {
 	// perPeer limits a node to about 50 requests a second, as far as the delay allows.
 	const perPeer, shortest = 20, 50
 
 	// Fewer and larger requests cost less CPU time. A quarter of the delay leaves three quarters for retries.
-	wanted := max(1000, n.delay/6, perPeer*int64(len(n.peers)))
-	return min(wanted, max(n.delay/4, shortest))
+	wanted := max(1000, r.clock.delay/6, perPeer*int64(len(r.members.peers)))
+	return min(wanted, max(r.clock.delay/4, shortest))
 }
 
-func (n *Node) dropUndeliverable(s *localShard) {
+func (r *router) dropUndeliverable(s *localShard) {
 	switch {
 	case s.owner != nil && s.owner.lacks: // the raw series pass from now on
 		s.queue.Clear()
@@ -172,15 +206,31 @@ func (n *Node) dropUndeliverable(s *localShard) {
 	case len(s.queue.Segments) == 0:
 		return
 	case s.blockedSince == 0:
-		s.blockedSince = n.now
+		s.blockedSince = r.clock.now
 		return
-	case n.now-s.blockedSince > deliveryTimeout && s.queue.Size() > maxBlockedBytes:
+	case r.clock.now-s.blockedSince > deliveryTimeout && s.queue.Size() > maxBlockedBytes:
 		// Counters are cumulative, so later samples make up for the dropped ones.
-		n.plan.Counts.Undeliverable += s.queue.Clear()
+		r.counts.Undeliverable += s.queue.Clear()
 	default:
 		return
 	}
 
 	s.blockedSince = 0
-	n.repeatDescriptors(s)
+	r.table.repeatDescriptors(s, r.clock.now)
+}
+
+// ListQueued is like ListStates for the queues.
+func (r *router) ListQueued() (parts []wire.Part) {
+	r.queueStaged()
+	for i := range r.table.shards {
+		s := &r.table.shards[i]
+		s.queue.Seal()
+		for id, d := range s.queue.Descriptors {
+			parts = append(parts, wire.Part{Type: wire.DescriptorPart, Shard: i, Group: id, Data: []byte(d.Text)})
+		}
+		for _, segment := range s.queue.Segments {
+			parts = append(parts, s.newSegmentPart(segment))
+		}
+	}
+	return parts
 }

@@ -1,12 +1,63 @@
 package cluster
 
 import (
-	"slices"
-
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 )
+
+// A shardTable has the shards of a node, and the placement of the groups in them.
+type shardTable struct {
+	cfg           Config
+	shards        []localShard
+	placement     wire.Placement
+	describeUntil int64 // not earlier than that of any shard, which most samples therefore need not read
+}
+
+func (t *shardTable) findShard(index int) *localShard {
+	if index >= len(t.shards) {
+		index %= len(t.shards)
+	}
+	return &t.shards[index]
+}
+
+// placeInput returns the index of an input's shard.
+func (t *shardTable) placeInput(in *Input) int {
+	if t.placement == wire.ByID {
+		return in.Group.Shard()
+	}
+	return int(in.labelShard)
+}
+
+func (t *shardTable) nameRun() string { return t.placement.NameRun(t.cfg.NewRun()) }
+
+// repeatDescriptors makes the next sample of each input of a shard queue its descriptor.
+func (t *shardTable) repeatDescriptors(s *localShard, now int64) {
+	s.describeUntil = now
+	t.describeUntil = max(t.describeUntil, now)
+}
+
+// Status describes the shards that a node runs.
+type Status struct {
+	Running, Waiting int // shards
+	Inputs, Groups   int
+}
+
+// Status returns the current status.
+func (t *shardTable) Status() (status Status) {
+	for i := range t.shards {
+		switch s := &t.shards[i]; {
+		case s.shard != nil:
+			inputs, groups := s.shard.Size()
+			status.Running++
+			status.Inputs += inputs
+			status.Groups += groups
+		case s.isOwned:
+			status.Waiting++
+		}
+	}
+	return status
+}
 
 // A localShard is the part of a node for one shard.
 type localShard struct {
@@ -33,6 +84,12 @@ type localShard struct {
 
 	mayBeMisplaced bool        // it may have inputs or samples of other shards
 	fragments      []*transfer // baselines from other shards, for the owner
+}
+
+func (s *localShard) stopRunning(plan *Plan) {
+	s.shard = nil
+	s.lacksDescriptors = false
+	plan.Released = append(plan.Released, s.index)
 }
 
 // A state is an encoded shard. It is immutable, except that the next write of a running shard may
@@ -86,107 +143,3 @@ func (t *transfer) redirect(to *peer) {
 	t.to = to
 	t.offset = 0
 }
-
-// setOwner applies a result of the View.
-func (n *Node) setOwner(s *localShard, isOwned bool, remote *peer) {
-	if isOwned == s.isOwned && remote == s.owner {
-		return
-	}
-
-	wasOwned := s.isOwned
-	s.isOwned = isOwned
-	s.owner = remote
-
-	// The new owner may never have received the descriptors.
-	n.repeatDescriptors(s)
-	s.blockedSince = 0
-
-	switch {
-	case isOwned:
-		s.ownedSince = n.now
-		s.pausedFor = 0
-		if s.standby != nil {
-			s.standby = s.standby.as(wire.Released)
-		}
-		return
-	case wasOwned:
-		n.release(s)
-	case s.transfer == nil && s.standby != nil: // the former owner may have died
-		s.transfer = &transfer{state: s.standby}
-	}
-
-	// A checkpoint stays the latest state for as long as no node writes.
-	if remote == nil && s.transfer != nil && s.transfer.kind == wire.Checkpoint {
-		s.transfer.state = s.transfer.as(wire.Released)
-	}
-}
-
-// release prepares the handover of a shard that this node has owned.
-func (n *Node) release(s *localShard) {
-	// Only sealed segments are sent, and the samples must precede the state.
-	s.queue.Seal()
-	if s.shard == nil {
-		if s.transfer == nil && s.standby != nil {
-			s.transfer = &transfer{state: s.standby}
-			s.standby = nil
-		}
-		return
-	}
-
-	// The Final waits for a ticket. Otherwise the new owner's points could overtake the last ones of this
-	// node, which the receiver would then reject.
-	if n.plan.Ticket == 0 {
-		n.tickets++
-		n.plan.Ticket = n.tickets
-	}
-	s.transfer = &transfer{state: s.transfer.as(wire.Final), ticket: n.plan.Ticket}
-	n.stopRunning(s)
-	if s.owner != nil {
-		// An empty request first checks that the owner is still running: see peer.isReady.
-		s.owner.isReady = false
-	}
-}
-
-func (n *Node) stopRunning(s *localShard) {
-	s.shard = nil
-	s.lacksDescriptors = false
-	n.plan.Released = append(n.plan.Released, s.index)
-}
-
-// makeCheckpoint must follow every change of a running shard.
-func (n *Node) makeCheckpoint(s *localShard) {
-	s.transfer = &transfer{state: encodeState(s.shard, wire.Checkpoint)}
-	n.hasChanged = true
-}
-
-// expireStates drops the states that can no longer start a run. A waiting shard keeps its own.
-func (n *Node) expireStates() {
-	for i := range n.shards {
-		s := &n.shards[i]
-		isWaiting := s.isOwned && s.shard == nil
-		if s.standby != nil && !isWaiting && !n.isUsable(s.standby) {
-			s.standby = nil
-		}
-		if s.transfer != nil && !s.isOwned && !n.isUsable(s.transfer.state) {
-			s.transfer = nil
-		}
-		s.fragments = slices.DeleteFunc(s.fragments, func(t *transfer) bool { return !n.isUsable(t.state) })
-	}
-}
-
-// isUsable reports whether the baselines of a state may start a run. A checkpoint expires early, and if
-// the next write was due in a pause of this node, because its owner has probably sent later ones to another
-// successor.
-func (n *Node) isUsable(st *state) bool {
-	// A state from the future was made with a wrong clock. Its run would not write until that time.
-	if st.Written > n.now+maxClockStep || st.Next > n.now+2*shard.Lookback {
-		return false
-	}
-	if st.kind == wire.Checkpoint {
-		return n.now <= st.Next+n.interval+gracePeriod && st.Next >= n.resumedAt
-	}
-	return n.now <= st.Next+shard.Lookback
-}
-
-// isOverdue reports whether it is too late for the write at the given time.
-func (n *Node) isOverdue(write int64) bool { return n.now > write+max(n.interval, gracePeriod) }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -81,6 +82,12 @@ type Plan struct {
 	Lacking  []string // see Node.Lacking
 }
 
+func (p *Plan) addOutput(s *localShard, points []shard.Point) {
+	if len(points) > 0 {
+		p.Outputs = append(p.Outputs, Output{Shard: s.index, Points: points})
+	}
+}
+
 // An Output has the points of one shard. They must stay in order with its other points.
 type Output struct {
 	Shard  int
@@ -89,75 +96,39 @@ type Output struct {
 
 // A Node is the state of the component on one node. It is not safe for concurrent use.
 type Node struct {
-	cfg             Config
-	interval, delay int64
+	clock
+	shardTable
+	membership
+	stateStore
+	router
+	runWriter
+	exchange
 
-	shards        []localShard
-	stage         stage
-	describeUntil int64 // not earlier than that of any shard, which most samples therefore need not read
-	ownsAll       bool
-	arePinned     bool // see PinStates
-
-	placement  wire.Placement
-	heldUntil  int64 // no shard is written earlier
-	isResuming bool  // from Resume until the next Advance
-
-	writer  shard.Writer
-	points  []shard.Point // of the writes since the start of the latest Advance
-	scratch []byte
-
-	view       owner.View
-	viewUntil  int64 // when owners may change next; 0: they are out of date
-	peers      []*peer
-	lacking    []string
-	isStopping bool
-
-	tickets, confirmed int // see Plan.Ticket
-	partsInFlight      int
-
-	now          int64 // of the latest Advance
-	pauseCheckAt int64 // a later Advance follows a pause; 0: there are no peers
-	resumedAt    int64 // the end of the latest pause above takeoverPause
-	wakeAt       int64
-	sealAt       int64 // when unsent samples are sent next
-	hasUnsent    bool
-	firstShard   int // of the next request; it rotates, so that no shard starves
-	hasChanged   bool
-	plan         Plan
+	plan Plan // the work since the latest Advance
 }
 
 // New returns a Node that owns no shards before the first Advance. The caller must call SetTiming.
 func New(cfg Config) *Node {
-	n := &Node{
-		cfg:    cfg,
-		shards: make([]localShard, cmp.Or(cfg.Shards, wire.Shards)),
-		writer: shard.Writer{Admit: cfg.Admit},
-	}
-
+	n := &Node{}
+	n.shardTable = shardTable{cfg: cfg, shards: make([]localShard, cmp.Or(cfg.Shards, wire.Shards))}
 	for i := range n.shards {
 		n.shards[i].index = i
 		n.shards[i].key = ShardKey(cfg.Component, i)
 	}
+
+	clock, table := &n.clock, &n.shardTable
+	n.membership = membership{clock: clock, table: table, plan: &n.plan}
+	n.stateStore = stateStore{clock: clock, table: table, plan: &n.plan}
+	n.router = router{clock: clock, table: table, members: &n.membership, counts: &n.plan.Counts}
+	n.runWriter = runWriter{clock: clock, table: table, states: &n.stateStore, plan: &n.plan}
+	n.exchange = exchange{clock: clock, table: table, members: &n.membership, states: &n.stateStore, plan: &n.plan}
+	n.writer.Admit = cfg.Admit
 	return n
 }
 
 // ShardKey returns the key that determines the owner of a shard.
 func ShardKey(component string, index int) owner.Key {
 	return owner.StringKey(component + "/" + strconv.Itoa(index))
-}
-
-// SetTiming sets the time between two writes, and how long a write waits for samples.
-func (n *Node) SetTiming(interval, delay time.Duration) {
-	n.interval = interval.Milliseconds()
-	n.delay = delay.Milliseconds()
-	n.wakeAt = 0
-}
-
-// SetView replaces the View.
-func (n *Node) SetView(view owner.View) {
-	n.view = view
-	n.viewUntil = 0
-	n.wakeAt = 0
 }
 
 // Next returns the time at which Advance is due. Every other method may make it earlier.
@@ -168,8 +139,6 @@ func (n *Node) Next() time.Time {
 	return time.UnixMilli(n.wakeAt)
 }
 
-func (n *Node) wake(at int64) { n.wakeAt = min(n.wakeAt, at) }
-
 // Advance makes the decisions that are due. The caller must hold the lease of the View. The
 // points of the previous Plan become invalid.
 func (n *Node) Advance(at time.Time) Plan {
@@ -177,14 +146,16 @@ func (n *Node) Advance(at time.Time) Plan {
 	n.wakeAt = n.findNextWrite(n.now)
 	n.points = slices.Delete(n.points, 0, len(n.points))
 	n.queueStaged()
-	n.allowForPause()
+	n.allowForPause(len(n.view.Members()))
 
 	// The owners and the placement are settled before any write, so that no shard counts
 	// another one's inputs.
 	n.followView()
-	n.holdResumedRuns()
+	n.holdResumedRuns(len(n.peers))
 	n.choosePlacement()
-	n.moveMisplaced()
+	if n.moveMisplaced() {
+		n.sealAt = 0
+	}
 
 	// The requests and the save wait for the last write, so that they have the checkpoints of all shards.
 	if n.writeShards() {
@@ -194,6 +165,36 @@ func (n *Node) Advance(at time.Time) Plan {
 		n.plan.MustSave = n.hasChanged
 		n.hasChanged = false
 	}
+	return n.takePlan()
+}
+
+// followView updates the peers and the owners.
+func (n *Node) followView() {
+	now := time.UnixMilli(n.now)
+	isOutdated := n.now >= n.viewUntil
+	if isOutdated {
+		n.updatePeers(now)
+	}
+
+	// The outputs end before their shards can move to a node that lacks the component.
+	wasComplete := len(n.lacking) == 0
+	n.lacking = n.listLacking(now)
+	if wasComplete && len(n.lacking) > 0 {
+		n.endShards()
+	}
+
+	if isOutdated {
+		n.updateOwners(now)
+	}
+	n.wake(n.viewUntil)
+}
+
+// End ends the outputs of a component that is removed.
+func (n *Node) End(at time.Time) Plan {
+	n.setClock(at.UnixMilli())
+	n.queueStaged()
+	n.endShards()
+	n.isStopping = true
 	return n.takePlan()
 }
 
@@ -228,56 +229,37 @@ func (n *Node) setClock(now int64) {
 	}
 }
 
-// findNextWrite returns the first multiple of the interval after t.
-func (n *Node) findNextWrite(t int64) int64 { return (t/n.interval + 1) * n.interval }
+// ListHandover returns the states and queues of a node that has stopped. A Final that no other
+// node can have received remains one.
+func (n *Node) ListHandover() []wire.Part { return append(n.listStates(true), n.ListQueued()...) }
 
-// ConfirmOrder releases the shards of a ticket and of all earlier ones.
-func (n *Node) ConfirmOrder(ticket int) {
-	n.confirmed = max(n.confirmed, ticket)
-	n.wakeAt = 0
-}
+// Restore loads the file of an earlier process, before the first Advance. Its contents then go to
+// the owners of their shards. An old file has no effect.
+func (n *Node) Restore(at time.Time, file []byte) error { return n.loadFile(at, file, false) }
 
-// Stop gives up all shards, whatever the View says. The caller continues until IsDone, and then
-// saves ListHandover.
-func (n *Node) Stop() {
-	n.isStopping = true
-	n.viewUntil = 0
-	n.wakeAt = 0
-}
+// Resume is like Restore for the result of ListHandover, and continues its runs. The caller must
+// ensure that no other process resumes from the same file, earlier or later.
+func (n *Node) Resume(at time.Time, file []byte) error { return n.loadFile(at, file, true) }
 
-// IsDone reports whether a node has passed everything to the owners, as of the last Advance.
-func (n *Node) IsDone() bool {
-	if n.partsInFlight > 0 || slices.ContainsFunc(n.peers, func(p *peer) bool { return p.hasMore }) {
-		return false
+func (n *Node) loadFile(at time.Time, file []byte, mayContinue bool) error {
+	savedAt, parts, err := wire.DecodeFile(file)
+	if err != nil {
+		return fmt.Errorf("decode saved state: %w", err)
 	}
 
+	n.setClock(at.UnixMilli())
+
+	// A later run may have counted the increases since an old file, and they would be a spike now.
+	if savedAt < n.now-shard.Lookback || savedAt > n.now+maxClockStep {
+		return nil
+	}
+
+	n.loadParts(parts, mayContinue)
 	for i := range n.shards {
-		s := &n.shards[i]
-		if hasState := s.transfer != nil || len(s.fragments) > 0; s.owner != nil && hasState {
-			return false
+		if t := n.shards[i].transfer; t != nil && t.kind == wire.Final {
+			t.state = n.skipDowntime(t.state, n.now-savedAt)
+			n.isResuming = true
 		}
 	}
-	return true
-}
-
-// Status describes the shards that a node runs.
-type Status struct {
-	Running, Waiting int // shards
-	Inputs, Groups   int
-}
-
-// Status returns the current status.
-func (n *Node) Status() (status Status) {
-	for i := range n.shards {
-		switch s := &n.shards[i]; {
-		case s.shard != nil:
-			inputs, groups := s.shard.Size()
-			status.Running++
-			status.Inputs += inputs
-			status.Groups += groups
-		case s.isOwned:
-			status.Waiting++
-		}
-	}
-	return status
+	return nil
 }

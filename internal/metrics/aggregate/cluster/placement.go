@@ -25,73 +25,73 @@ func (n *Node) choosePlacement() {
 	n.heldUntil = n.now + stateTimeout // a baseline must arrive before the next sample is applied
 	for i := range n.shards {
 		n.shards[i].mayBeMisplaced = true
-		n.repeatDescriptors(&n.shards[i])
+		n.repeatDescriptors(&n.shards[i], n.now)
 	}
 }
 
-func (n *Node) newMover() *shard.Mover {
+func (t *shardTable) newMover() *shard.Mover {
 	return &shard.Mover{Place: func(id wire.GroupID, descriptor string) (int, bool) {
-		index, ok := n.placement.FindShard(id, cmp.Or(descriptor, n.cfg.FindDescriptor(id)))
-		return n.findShard(index).index, ok
+		index, ok := t.placement.FindShard(id, cmp.Or(descriptor, t.cfg.FindDescriptor(id)))
+		return t.findShard(index).index, ok
 	}}
 }
 
 // moveMisplaced moves baselines and samples to the shards that the placement assigns to them.
-func (n *Node) moveMisplaced() {
+func (ss *stateStore) moveMisplaced() (mayHaveMoved bool) {
 	var mover *shard.Mover
-	for i := range n.shards {
-		s := &n.shards[i]
+	for i := range ss.table.shards {
+		s := &ss.table.shards[i]
 		if !s.mayBeMisplaced {
 			continue
 		}
 		if mover == nil {
-			mover = n.newMover()
+			mover = ss.table.newMover()
 		}
 
 		s.mayBeMisplaced = false
-		n.moveInputs(s, mover)
-		mover.MoveSamples(i, func(index int) *shard.Queue { return &n.shards[index].queue })
+		ss.moveInputs(s, mover)
+		mover.MoveSamples(i, func(index int) *shard.Queue { return &ss.table.shards[index].queue })
 	}
 	if mover == nil {
-		return
+		return false
 	}
 
-	for i := range n.shards {
+	for i := range ss.table.shards {
 		if fragment := mover.TakeFragment(i); fragment != nil {
-			fragment.Run = n.nameRun()
-			s := &n.shards[i]
+			fragment.Run = ss.table.nameRun()
+			s := &ss.table.shards[i]
 			s.fragments = append(s.fragments, &transfer{state: encodeState(fragment, wire.Released)})
 		}
 	}
-	n.sealAt = 0
+	return true
 }
 
 // moveInputs takes the misplaced inputs out of all states of a shard.
-func (n *Node) moveInputs(s *localShard, mover *shard.Mover) {
+func (ss *stateStore) moveInputs(s *localShard, mover *shard.Mover) {
 	if s.standby != nil {
-		s.standby = n.stripState(s, s.standby, mover)
+		s.standby = ss.stripState(s, s.standby, mover)
 	}
 
 	transfers := slices.Clone(s.fragments)
 	switch {
 	case s.shard != nil:
 		mover.MoveInputs(s.shard, s.index)
-		n.restartIfMisplaced(s, s.shard)
-		n.makeCheckpoint(s)
+		ss.restartIfMisplaced(s, s.shard)
+		ss.makeCheckpoint(s)
 	case s.transfer != nil:
 		transfers = append(transfers, s.transfer)
 	}
 
 	for _, t := range transfers {
 		if !t.isInFlight { // otherwise Complete marks the shard again
-			t.state = n.stripState(s, t.state, mover)
+			t.state = ss.stripState(s, t.state, mover)
 			t.offset = 0
 		}
 	}
 }
 
 // stripState returns a state without its misplaced inputs.
-func (n *Node) stripState(s *localShard, st *state, mover *shard.Mover) *state {
+func (ss *stateStore) stripState(s *localShard, st *state, mover *shard.Mover) *state {
 	sh, err := shard.Decode(st.data)
 	if err != nil {
 		return st
@@ -99,22 +99,22 @@ func (n *Node) stripState(s *localShard, st *state, mover *shard.Mover) *state {
 
 	mover.MoveInputs(sh, s.index)
 	if st.kind == wire.Final {
-		n.restartIfMisplaced(s, sh)
+		ss.restartIfMisplaced(s, sh)
 	}
 	return encodeState(sh, st.kind)
 }
 
 // restartIfMisplaced ends a run of the other placement, so that its groups cannot return to it.
-func (n *Node) restartIfMisplaced(s *localShard, sh *shard.Shard) {
-	if wire.FindPlacement(sh.Run) != n.placement {
-		n.addOutput(s, sh.Restart(n.nameRun(), max(n.now, sh.Written+1)))
+func (ss *stateStore) restartIfMisplaced(s *localShard, sh *shard.Shard) {
+	if wire.FindPlacement(sh.Run) != ss.table.placement {
+		ss.plan.addOutput(s, sh.Restart(ss.table.nameRun(), max(ss.clock.now, sh.Written+1)))
 	}
 }
 
 // adoptFragments uses the baselines that have moved to a shard of this node.
-func (n *Node) adoptFragments(s *localShard) {
+func (ss *stateStore) adoptFragments(s *localShard) {
 	for _, t := range s.fragments {
-		n.adoptState(s, t.state)
+		ss.adoptState(s, t.state)
 	}
 	s.fragments = nil
 }

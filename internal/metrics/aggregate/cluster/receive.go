@@ -1,12 +1,10 @@
 package cluster
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 )
 
@@ -18,9 +16,13 @@ func (n *Node) Receive(at time.Time, from string, request []byte) ([]byte, error
 	}
 	n.setClock(at.UnixMilli())
 
+	return wire.EncodeResponse(n.receiveParts(from, parts)), nil
+}
+
+func (e *exchange) receiveParts(from string, parts []wire.Part) []wire.Verdict {
 	// A node that has left no longer learns of changes, so its parts are passed on to the owners.
 	mayForward := true
-	for _, p := range n.peers {
+	for _, p := range e.members.peers {
 		if p.member.Name != from {
 			continue
 		}
@@ -28,29 +30,25 @@ func (n *Node) Receive(at time.Time, from string, request []byte) ([]byte, error
 		mayForward = false
 		if p.lacks { // it has probably loaded the component
 			p.probeAt = 0
-			n.wakeAt = 0
+			e.clock.wakeNow()
 		}
 	}
 
-	return wire.EncodeResponse(n.receiveParts(parts, mayForward)), nil
-}
-
-func (n *Node) receiveParts(parts []wire.Part, mayForward bool) []wire.Verdict {
 	placement, hasHello := wire.ParseHello(parts)
 	verdicts := make([]wire.Verdict, len(parts))
 	for i := range parts {
 		isHello := hasHello && i == 0
 		switch {
-		case isHello && n.isStopping:
+		case isHello && e.members.isStopping:
 			verdicts[i] = wire.Stopping
 		case isHello:
 			verdicts[i] = wire.Accepted
-		case placement == n.placement:
-			verdicts[i] = n.receivePart(&parts[i], mayForward)
+		case placement == e.table.placement:
+			verdicts[i] = e.receivePart(&parts[i], mayForward)
 		case mayForward:
-			verdicts[i] = n.receivePart(&parts[i], mayForward)
-			n.findShard(parts[i].Shard).mayBeMisplaced = true
-			n.wakeAt = 0
+			verdicts[i] = e.receivePart(&parts[i], mayForward)
+			e.table.findShard(parts[i].Shard).mayBeMisplaced = true
+			e.clock.wakeNow()
 		default: // two members agree soon, and would until then move the part back and forth
 			verdicts[i] = wire.Rejected
 		}
@@ -58,21 +56,21 @@ func (n *Node) receiveParts(parts []wire.Part, mayForward bool) []wire.Verdict {
 	return verdicts
 }
 
-func (n *Node) receivePart(p *wire.Part, mayForward bool) wire.Verdict {
-	s := n.findShard(p.Shard)
+func (e *exchange) receivePart(p *wire.Part, mayForward bool) wire.Verdict {
+	s := e.table.findShard(p.Shard)
 
 	// A checkpoint is for the successor. Other parts are rejected while the Views differ, and their sender
 	// keeps them and retries.
 	isForOwner := p.Type != wire.Checkpoint && !s.isOwned
-	if n.isStopping || (isForOwner && (!mayForward || s.owner == nil)) {
+	if e.members.isStopping || (isForOwner && (!mayForward || s.owner == nil)) {
 		return wire.Rejected
 	}
 	if isForOwner {
-		n.wakeAt = 0
+		e.clock.wakeNow()
 	}
 
 	if p.Type != wire.DescriptorPart && p.Type != wire.SegmentPart {
-		return n.receivePiece(s, p)
+		return e.receivePiece(s, p)
 	}
 
 	s.enqueue(p)
@@ -92,7 +90,7 @@ func (s *localShard) enqueue(p *wire.Part) {
 }
 
 // receivePiece adds a piece to the incoming state, which has no effect before it is complete.
-func (n *Node) receivePiece(s *localShard, p *wire.Part) wire.Verdict {
+func (e *exchange) receivePiece(s *localShard, p *wire.Part) wire.Verdict {
 	in := &s.incoming
 	switch {
 	case p.Offset == 0:
@@ -119,7 +117,7 @@ func (n *Node) receivePiece(s *localShard, p *wire.Part) wire.Verdict {
 	isForOwner := st.kind != wire.Checkpoint && !s.isOwned
 	switch {
 	case !isForOwner:
-		n.adoptState(s, s.demoteRepeat(st))
+		e.states.adoptState(s, s.demoteRepeat(st))
 	case s.transfer == nil:
 		s.transfer = &transfer{state: s.demoteRepeat(st)}
 	default: // the sender retries when this node has sent its own
@@ -142,94 +140,4 @@ func (s *localShard) demoteRepeat(st *state) *state {
 
 	s.lastFinal = st.Header
 	return st
-}
-
-// adoptState uses a state from another node, or from an earlier time of this one.
-func (n *Node) adoptState(s *localShard, st *state) {
-	isWaiting := s.isOwned && s.shard == nil
-	switch {
-	case !n.isUsable(st):
-		return
-	case st.kind == wire.Checkpoint && !isWaiting:
-		s.keepCheckpoint(st)
-		return
-	case !isWaiting:
-		n.mergeRunning(s, st)
-	case n.tryContinueRun(s, st):
-	default:
-		s.standby = n.combineStates(s, s.standby, st.as(wire.Released))
-	}
-
-	n.hasChanged = true
-	n.wakeAt = 0
-}
-
-// keepCheckpoint replaces the standby state, unless that is newer.
-func (s *localShard) keepCheckpoint(st *state) {
-	if s.standby == nil || st.Written >= s.standby.Written {
-		s.standby = st
-	}
-}
-
-// tryContinueRun continues the run of a Final, unless it is old or another run has replaced it.
-func (n *Node) tryContinueRun(s *localShard, st *state) bool {
-	isReplaced := s.standby != nil && s.standby.Written > st.Written
-	if st.kind != wire.Final || isReplaced || n.isOverdue(st.Next) {
-		return false
-	}
-	sh, err := shard.Decode(st.data)
-	if err != nil {
-		return false
-	}
-
-	// The count lets demoteRepeat distinguish a run that returns to a node from a repeated message.
-	sh.Handovers++
-	s.shard = sh
-	if s.standby != nil && !bytes.Equal(s.standby.data, st.data) {
-		n.mergeState(s, sh, s.standby)
-	}
-	s.standby = nil
-	n.makeCheckpoint(s)
-	return true
-}
-
-func (n *Node) mergeRunning(s *localShard, st *state) {
-	if n.mergeState(s, s.shard, st) {
-		// The other run may have written the gauges for the same time.
-		s.shard.Next = max(s.shard.Next, n.findNextWrite(st.Written))
-		n.makeCheckpoint(s)
-	}
-}
-
-// mergeState gives the newer baselines of a state to a shard, and ends the state's run if that is
-// another one. A state of the same run may have newer ones too, from combineStates. It reports
-// whether the state is valid.
-func (n *Node) mergeState(s *localShard, into *shard.Shard, st *state) bool {
-	other, err := shard.Decode(st.data)
-	if err != nil {
-		return false
-	}
-
-	n.addOutput(s, into.Merge(other, n.now))
-	return true
-}
-
-// combineStates returns the newer of two states, with the newer baselines of both. a may be nil.
-func (n *Node) combineStates(s *localShard, a, b *state) *state {
-	if a == nil {
-		return b
-	}
-	if a.Written < b.Written {
-		a, b = b, a
-	}
-	if bytes.Equal(a.data, b.data) {
-		return a
-	}
-
-	sh, err := shard.Decode(a.data)
-	if err != nil {
-		return b
-	}
-	n.mergeState(s, sh, b)
-	return encodeState(sh, wire.Released)
 }

@@ -31,54 +31,67 @@ type Request struct {
 	pieces    map[int]*transfer // by the index of the part
 }
 
-func (n *Node) newRequest(to *peer) *Request {
-	return &Request{Node: to.member.Name, to: to, placement: n.placement, parts: []wire.Part{wire.NewHello(n.placement)}}
-}
-
 // AppendBody appends the encoded request. It does not use the Node.
 func (r *Request) AppendBody(b []byte) []byte { return wire.AppendRequest(b, r.parts) }
 
+// An exchange sends queues and states to the peers, and receives theirs.
+type exchange struct {
+	clock   *clock
+	table   *shardTable
+	members *membership
+	states  *stateStore
+	plan    *Plan
+
+	partsInFlight int
+	firstShard    int // of the next request; it rotates, so that no shard starves
+}
+
+func (e *exchange) newRequest(to *peer) *Request {
+	placement := e.table.placement
+	return &Request{Node: to.member.Name, to: to, placement: placement, parts: []wire.Part{wire.NewHello(placement)}}
+}
+
 // sendRequests adds a request to the plan for each idle peer that has parts waiting, or whose
 // component has not been checked for a while.
-func (n *Node) sendRequests() {
-	for _, p := range n.peers {
+func (e *exchange) sendRequests() {
+	for _, p := range e.members.peers {
 		p.hasMore = false
 	}
 
-	n.firstShard = (n.firstShard + 1) % len(n.shards)
-	for i := range n.shards {
-		s := n.findShard(n.firstShard + i)
+	e.firstShard = (e.firstShard + 1) % len(e.table.shards)
+	for i := range e.table.shards {
+		s := e.table.findShard(e.firstShard + i)
 		switch {
 		case s.shard != nil && s.successor != nil:
-			n.sendTransfer(s, s.transfer, s.successor)
+			e.sendTransfer(s, s.transfer, s.successor)
 		case s.owner != nil && len(s.fragments) > 0: // baselines must not follow their samples
-			n.sendTransfer(s, s.fragments[0], s.owner)
-		case s.owner != nil && n.sendQueue(s):
+			e.sendTransfer(s, s.fragments[0], s.owner)
+		case s.owner != nil && e.sendQueue(s):
 			// The state follows the samples, or the new owner could write without them.
-			n.sendTransfer(s, s.transfer, s.owner)
+			e.sendTransfer(s, s.transfer, s.owner)
 		}
 	}
 
-	for _, p := range n.peers {
-		n.finishRequest(p)
+	for _, p := range e.members.peers {
+		e.finishRequest(p)
 	}
 }
 
 // tryAddPart adds a part to the next request to p, if that is possible now.
-func (n *Node) tryAddPart(p *peer, part wire.Part) bool {
+func (e *exchange) tryAddPart(p *peer, part wire.Part) bool {
 	if p.lacks {
 		return false
 	}
 
 	isFull := p.request != nil && p.request.bytes+part.Size() > maxRequestBytes
-	isAvailable := p.isReady && !p.isBusy && n.now >= p.retryAt
+	isAvailable := p.isReady && !p.isBusy && e.clock.now >= p.retryAt
 	if !isAvailable || isFull {
 		p.hasMore = true
 		return false
 	}
 
 	if p.request == nil {
-		p.request = n.newRequest(p)
+		p.request = e.newRequest(p)
 	}
 	p.request.parts = append(p.request.parts, part)
 	p.request.bytes += part.Size()
@@ -87,7 +100,7 @@ func (n *Node) tryAddPart(p *peer, part wire.Part) bool {
 
 // sendQueue moves the descriptors and segments of a shard to the request for its owner. It reports
 // whether no segment is left.
-func (n *Node) sendQueue(s *localShard) bool {
+func (e *exchange) sendQueue(s *localShard) bool {
 	q := &s.queue
 	if len(q.Segments) == 0 {
 		return true
@@ -95,7 +108,7 @@ func (n *Node) sendQueue(s *localShard) bool {
 
 	// The descriptors go first, because the owner cannot write a group without its labels.
 	for id, d := range q.Descriptors {
-		if !n.tryAddPart(s.owner, wire.Part{Type: wire.DescriptorPart, Shard: s.index, Group: id, Data: []byte(d.Text)}) {
+		if !e.tryAddPart(s.owner, wire.Part{Type: wire.DescriptorPart, Shard: s.index, Group: id, Data: []byte(d.Text)}) {
 			return false
 		}
 		delete(q.Descriptors, id)
@@ -103,7 +116,7 @@ func (n *Node) sendQueue(s *localShard) bool {
 	q.Descriptors = nil
 
 	for i, segment := range q.Segments {
-		if !n.tryAddPart(s.owner, s.newSegmentPart(segment)) {
+		if !e.tryAddPart(s.owner, s.newSegmentPart(segment)) {
 			q.Segments = slices.Delete(q.Segments, 0, i)
 			return false
 		}
@@ -125,14 +138,14 @@ func (s *localShard) newSegmentPart(segment wire.Segment) wire.Part {
 }
 
 // sendTransfer adds the next piece of a transfer to the request for a peer.
-func (n *Node) sendTransfer(s *localShard, t *transfer, to *peer) {
-	if t == nil || t.isInFlight || t.ticket > n.confirmed {
+func (e *exchange) sendTransfer(s *localShard, t *transfer, to *peer) {
+	if t == nil || t.isInFlight || t.ticket > e.members.confirmed {
 		return
 	}
 
 	// When all nodes stop together, each keeps its Finals. The recipient might exit before it responds.
 	until := to.member.Until
-	if t.kind == wire.Final && !until.IsZero() && until.UnixMilli() < n.now+maxClockSkew {
+	if t.kind == wire.Final && !until.IsZero() && until.UnixMilli() < e.clock.now+maxClockSkew {
 		return
 	}
 
@@ -142,7 +155,7 @@ func (n *Node) sendTransfer(s *localShard, t *transfer, to *peer) {
 	}
 
 	piece := t.data[t.offset:min(t.offset+pieceBytes, len(t.data))]
-	if !n.tryAddPart(to, wire.Part{Type: t.kind, Shard: s.index, Offset: t.offset, Total: len(t.data), Data: piece}) {
+	if !e.tryAddPart(to, wire.Part{Type: t.kind, Shard: s.index, Offset: t.offset, Total: len(t.data), Data: piece}) {
 		return
 	}
 
@@ -154,7 +167,7 @@ func (n *Node) sendTransfer(s *localShard, t *transfer, to *peer) {
 	t.isInFlight = true
 }
 
-func (n *Node) finishRequest(p *peer) {
+func (e *exchange) finishRequest(p *peer) {
 	if p.isBusy || p.member.Foreign {
 		return
 	}
@@ -166,22 +179,26 @@ func (n *Node) finishRequest(p *peer) {
 		if p.hasMore {
 			due = p.retryAt
 		}
-		if n.now < due {
-			n.wake(due)
+		if e.clock.now < due {
+			e.clock.wake(due)
 			return
 		}
-		r = n.newRequest(p)
+		r = e.newRequest(p)
 	}
 
 	p.isBusy = true
-	n.partsInFlight += len(r.parts[1:])
-	n.plan.Requests = append(n.plan.Requests, r)
+	e.partsInFlight += len(r.parts[1:])
+	e.plan.Requests = append(e.plan.Requests, r)
 }
 
 // Complete handles the response to a request, or its error.
 func (n *Node) Complete(at time.Time, r *Request, response []byte, err error) {
 	n.setClock(at.UnixMilli())
-	n.partsInFlight -= len(r.parts[1:])
+	n.completeRequest(r, response, err)
+}
+
+func (e *exchange) completeRequest(r *Request, response []byte, err error) {
+	e.partsInFlight -= len(r.parts[1:])
 
 	var verdicts []wire.Verdict
 	if err == nil {
@@ -194,13 +211,13 @@ func (n *Node) Complete(at time.Time, r *Request, response []byte, err error) {
 	lacks := errors.Is(err, ErrNoComponent)
 	hasResponse := err == nil || lacks
 	for i := 1; i < len(r.parts); i++ {
-		if r.placement != n.placement {
-			n.shards[r.parts[i].Shard].mayBeMisplaced = true
+		if r.placement != e.table.placement {
+			e.table.shards[r.parts[i].Shard].mayBeMisplaced = true
 		}
 		if t := r.pieces[i]; t != nil {
-			n.completePiece(&r.parts[i], t, verdicts[i], hasResponse)
+			e.completePiece(&r.parts[i], t, verdicts[i], hasResponse)
 		} else {
-			n.completeSamples(&r.parts[i], verdicts[i])
+			e.completeSamples(&r.parts[i], verdicts[i])
 		}
 	}
 
@@ -212,18 +229,18 @@ func (n *Node) Complete(at time.Time, r *Request, response []byte, err error) {
 
 	hasFailed := !hasResponse || verdicts[0] == wire.Stopping || slices.Contains(verdicts[1:], wire.Rejected)
 	hasNews := !p.isReady || (hasResponse && lacks != p.lacks)
-	if hasFailed || hasNews || p.hasMore || len(r.pieces) > 0 || n.isStopping {
-		n.wakeAt = 0
+	if hasFailed || hasNews || p.hasMore || len(r.pieces) > 0 || e.members.isStopping {
+		e.clock.wakeNow()
 	}
-	n.updatePeer(p, hasResponse, lacks, hasFailed)
+	e.updatePeer(p, hasResponse, lacks, hasFailed)
 }
 
-func (n *Node) updatePeer(p *peer, hasResponse, lacks, hasFailed bool) {
+func (e *exchange) updatePeer(p *peer, hasResponse, lacks, hasFailed bool) {
 	p.isBusy = false
 	p.wasAsked = true
 	p.isReady = !hasFailed
 	if hasFailed {
-		p.retryAt = n.now + retryBackoff
+		p.retryAt = e.clock.now + retryBackoff
 	}
 
 	// Only a response shows whether the peer has the component. A timeout must not switch
@@ -233,24 +250,24 @@ func (n *Node) updatePeer(p *peer, hasResponse, lacks, hasFailed bool) {
 	}
 
 	// The View shows restarts and reloads, so these probes only have to find a changed module.
-	rounds := int64(len(n.peers) / probesPerRound)
-	p.probeAt = n.findNextWrite(n.now) + rounds*n.interval
+	rounds := int64(len(e.members.peers) / probesPerRound)
+	p.probeAt = e.clock.findNextWrite(e.clock.now) + rounds*e.clock.interval
 	if p.lacks || !hasResponse {
-		p.probeAt = n.now + (1+rounds)*recheckLacking
+		p.probeAt = e.clock.now + (1+rounds)*recheckLacking
 	}
-	n.wake(p.probeAt)
+	e.clock.wake(p.probeAt)
 }
 
 // completeSamples queues a rejected descriptor or segment again.
-func (n *Node) completeSamples(p *wire.Part, v wire.Verdict) {
-	s := &n.shards[p.Shard]
+func (e *exchange) completeSamples(p *wire.Part, v wire.Verdict) {
+	s := &e.table.shards[p.Shard]
 	switch v {
 	case wire.Rejected:
 		// The part may have arrived if only the response was lost. A shard ignores repeated samples.
 		s.enqueue(p)
 		return
 	case wire.LacksDescriptors:
-		n.repeatDescriptors(s)
+		e.table.repeatDescriptors(s, e.clock.now)
 	}
 
 	s.blockedSince = 0
@@ -259,7 +276,7 @@ func (n *Node) completeSamples(p *wire.Part, v wire.Verdict) {
 	}
 }
 
-func (n *Node) completePiece(p *wire.Part, t *transfer, v wire.Verdict, hasResponse bool) {
+func (e *exchange) completePiece(p *wire.Part, t *transfer, v wire.Verdict, hasResponse bool) {
 	t.isInFlight = false
 	isLast := p.Offset+len(p.Data) == p.Total
 	if v == wire.Rejected {
@@ -271,7 +288,7 @@ func (n *Node) completePiece(p *wire.Part, t *transfer, v wire.Verdict, hasRespo
 	}
 
 	t.offset += len(p.Data)
-	s := &n.shards[p.Shard]
+	s := &e.table.shards[p.Shard]
 	if isLast {
 		s.fragments = slices.DeleteFunc(s.fragments, func(fragment *transfer) bool { return fragment == t })
 	}
@@ -279,8 +296,20 @@ func (n *Node) completePiece(p *wire.Part, t *transfer, v wire.Verdict, hasRespo
 		return
 	}
 
-	// The new owner may die before it has sent a checkpoint.
-	s.transfer = nil
-	n.hasChanged = true
-	n.adoptState(s, t.as(wire.Checkpoint))
+	e.states.completeHandover(s, t)
+}
+
+// IsDone reports whether a node has passed everything to the owners, as of the last Advance.
+func (e *exchange) IsDone() bool {
+	if e.partsInFlight > 0 || slices.ContainsFunc(e.members.peers, func(p *peer) bool { return p.hasMore }) {
+		return false
+	}
+
+	for i := range e.table.shards {
+		s := &e.table.shards[i]
+		if hasState := s.transfer != nil || len(s.fragments) > 0; s.owner != nil && hasState {
+			return false
+		}
+	}
+	return true
 }
