@@ -107,7 +107,7 @@ func validate(path string, cfg node.Config, con console) error {
 }
 
 // reportErrors prints the errors of the configuration at path, and their number, and returns err
-// joined with errReported. An error without diagnostics is returned unchanged.
+// joined with ErrReported. An error without diagnostics is returned unchanged.
 func reportErrors(con console, path string, sources map[string][]byte, err error) error {
 	if len(configfile.ExtractDiagnostics(err)) == 0 {
 		return err

@@ -8,7 +8,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
@@ -119,9 +118,6 @@ func (c *conn) Close() error {
 	c.mu.Unlock()
 	return c.Conn.Close()
 }
-
-// SyscallConn implements syscall.Conn.
-func (c *conn) SyscallConn() (syscall.RawConn, error) { return c.Conn.(syscall.Conn).SyscallConn() }
 
 // CloseWrite lets net/http finish a response before it closes a connection with unread data.
 func (c *conn) CloseWrite() error {
