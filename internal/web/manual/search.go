@@ -18,13 +18,16 @@ const (
 // stopWords occur in questions, but say nothing about their subject.
 const stopWords = "a an and are can do does how i in is my of the to what when why"
 
+// upgradeNotesPage describes earlier versions, in the same words as the symptoms of the current one.
+const upgradeNotesPage = "upgrade-notes"
+
 // A Result is a section that matches a query.
 type Result struct {
 	Section
 	Excerpt []Fragment
 
 	// The criteria of the ranking, the most important first.
-	nameScore, wholeWords, headingScore, textScore int
+	nameScore, currentScore, wholeWords, headingScore, textScore int
 }
 
 // A Fragment is a part of an excerpt, as plain text.
@@ -45,6 +48,7 @@ func (s Section) Label() string {
 // sections. Case is ignored, and a word also matches longer words that begin with it. The page that the
 // query names ranks first, and whole words rank above parts of words. Among the rest, matches in headings
 // precede those in page titles, and these precede those in the text. Equal results keep their order.
+// The upgrade notes of a version rank last, unless the query has a word of their title or heading.
 func Search(sections []Section, query string, limit int) (results []Result, total int) {
 	words := splitQuery(query)
 	for _, section := range sections {
@@ -56,6 +60,7 @@ func Search(sections []Section, query string, limit int) (results []Result, tota
 	slices.SortStableFunc(results, func(a, b Result) int {
 		return cmp.Or(
 			cmp.Compare(b.nameScore, a.nameScore),
+			cmp.Compare(b.currentScore, a.currentScore),
 			cmp.Compare(b.wholeWords, a.wholeWords),
 			cmp.Compare(b.headingScore, a.headingScore),
 			cmp.Compare(b.textScore, a.textScore),
@@ -134,6 +139,11 @@ func matchSection(s Section, words []string) (Result, bool) {
 
 	if heading == phrase {
 		result.headingScore++
+	}
+
+	isAboutVersion := s.Page == upgradeNotesPage && !isIntroduction
+	if !isAboutVersion || result.headingScore > 0 {
+		result.currentScore = 1
 	}
 
 	// Words in one paragraph are more likely to be related than words all over a long section.

@@ -59,6 +59,25 @@ func TestSearchRanksWholeWordsBeforePrefixes(t *testing.T) {
 	}
 }
 
+func TestUpgradeNotesRankLastUnlessRequested(t *testing.T) {
+	sections := newTestManual(map[string]string{
+		"logs":          "# Logs\n\n## Files\n\nOlder files are read after an upgrade to 0.2.0.\n\nSo are lines.\n",
+		"upgrade-notes": "# Upgrade notes\n\n## 0.2.0\n\nOld lines are dropped.\n",
+	}).ListSections()
+
+	f := func(query, want string) {
+		t.Helper()
+		results, total := Search(sections, query, 1)
+		if total != 2 || results[0].Page != want {
+			t.Errorf("%q finds %v first of %d; want the page %s first of 2", query, results, total, want)
+		}
+	}
+
+	f("old lines", "logs")
+	f("upgrade old lines", "upgrade-notes")
+	f("0.2.0", "upgrade-notes")
+}
+
 func TestExcerptsShowTheMatches(t *testing.T) {
 	f := func(text, query, want string) {
 		t.Helper()
@@ -130,6 +149,32 @@ func TestCommonTermsFindTheirPageFirst(t *testing.T) {
 	f("out of memory", "operate#memory")
 	f("OOMKilled", "operate#memory")
 	f("RSS", "operate#memory")
+
+	// Questions and error messages of the users of Alloy, Prometheus and Promtail.
+	f("integrations/unix", "metrics#the-labels-job-and-instance")
+	f("exported_instance", "metrics#the-labels-job-and-instance")
+	f("metric_relabel_configs", "metrics#drop-or-change-series")
+	f("federation", "metrics#federation")
+	f("native histograms", "metrics#native-histograms")
+	f("missing metric", "troubleshoot#one-metric-is-missing")
+	f("does not exist or is out of scope", "configuration#the-scope-of-a-module")
+	f("skip old logs", "logs#skip-old-logs")
+	f("docker run", "install#docker-run")
+	f("UI remote access", "install#reach-the-ui-from-another-machine")
+	f("entry too far behind", "errors#sending-lines")
+	f("timestamp too old", "errors")
+	f("ingestion rate limit exceeded", "errors#sending-lines")
+	f("context deadline exceeded", "errors#connecting-to-a-server")
+	f("connection refused", "errors#connecting-to-a-server")
+	f("self-signed", "errors#connecting-to-a-server")
+	f("certificate signed by unknown authority", "errors#connecting-to-a-server")
+	f("no org id", "errors#connecting-to-a-server")
+	f("out of order sample", "errors#sending-samples")
+	f("duplicate sample for timestamp", "errors#sending-samples")
+	f("sample_limit exceeded", "errors#scraping")
+	f("permission denied", "errors#reading-lines")
+	f("too many open files", "errors#reading-lines")
+	f("address already in use", "errors#loading-a-configuration")
 }
 
 func TestUpstreamNamesFindTheirExporterFirst(t *testing.T) {
