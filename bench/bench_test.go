@@ -183,12 +183,12 @@ func TestDivvyAndPeerAreMeasuredByDefault(t *testing.T) {
 	f("", "rw1", "divvy vmagent")
 	f("", "rw2", "divvy prometheus")
 	f("", "logs", "divvy vlagent")
-	f("all", "rw1", "divvy vmagent vmagent-tuned prometheus alloy")
+	f("all", "rw1", "divvy vmagent vmagent-tuned prometheus alloy divvy-slim")
 	f("all", "rw1-tenants", "divvy")
-	f("all", "rw2", "divvy prometheus alloy")
-	f("all", "logs", "divvy alloy vlagent")
+	f("all", "rw2", "divvy prometheus alloy divvy-slim")
+	f("all", "logs", "divvy alloy vlagent divvy-slim")
 	f("", "aggregate", "divvy vmagent")
-	f("all", "aggregate-cluster", "divvy divvy-raw")
+	f("all", "aggregate-cluster", "divvy divvy-raw divvy-slim")
 	f("", "otlp-spans", "divvy otelcol")
 	f("alloy,divvy", "rules", "divvy alloy")
 
@@ -350,6 +350,17 @@ func TestCatchUpComparesTimeAndMemoryWithEachPeer(t *testing.T) {
 	}
 }
 
+func TestCatchUpHasNoMemoryLimitBesideVmagent(t *testing.T) {
+	table := formatTables([]run{
+		{Scenario: "catch-up/2s", Collector: "divvy", measurement: measurement{CatchUp: time.Minute, PeakAnonymous: 60}},
+		{Scenario: "catch-up/2s", Collector: "vmagent", measurement: measurement{CatchUp: 2 * time.Minute, PeakAnonymous: 30}},
+	})
+
+	if want := "| 0.50 (≤ 1) | 30 | 2.00 |"; !strings.Contains(table, want) {
+		t.Errorf("%s\nlacks %s", table, want)
+	}
+}
+
 func TestTableRowsMatchHeadings(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(formatTables(slices.DeleteFunc(makeSampleRuns(), isInOtherTable))), "\n")[2:]
 	for _, line := range lines {
@@ -357,7 +368,7 @@ func TestTableRowsMatchHeadings(t *testing.T) {
 			t.Errorf("%d cells in %s", n-1, line)
 		}
 	}
-	if want := 2 + 14*5 - 4 + 1; len(lines) != want { // vmagent cannot do rw2 and protobuf; only divvy has tenants
+	if want := 2 + 14*6 - 4 + 1; len(lines) != want { // vmagent cannot do rw2 and protobuf; only divvy has tenants
 		t.Errorf("%d lines; want %d", len(lines), want)
 	}
 	f := func(line int, want string) {
@@ -368,7 +379,7 @@ func TestTableRowsMatchHeadings(t *testing.T) {
 	}
 	f(2, "| rw1 | divvy | 1.50 (1.00 to 2.00) |  |")
 	f(2, "| 2 / 0 | 0 % | 3 % (2 % to 4 %) | 2 × 15 s | 11-22 23:05 |")
-	f(3, "| rw1 | vmagent | 1.50 (1.00 to 2.00) | **1.00** (≤ 0.2) |")
+	f(3, "| rw1 | vmagent | 1.50 (1.00 to 2.00) | **1.00** (≤ 0.26) |")
 	f(4, "| rw1 | vmagent-tuned | 1.50 (1.00 to 2.00) | 1.00 |")
 	f(6, "| rw1 | alloy | 1.50 (1.00 to 2.00) | 1.00 |")
 	f(6, "15 (10 to 20) | **1.00** (≤ 0.1) |")

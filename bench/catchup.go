@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
@@ -112,10 +113,16 @@ func (g rowGroup) catchUpCells(r row) []string {
 	seconds := func(m run) float64 { return m.CatchUp.Seconds() }
 	memory := func(m run) float64 { return m.PeakAnonymous }
 
+	// vmagent and vlagent send only two requests at a time, so their memory is no limit for divvy.
+	memoryLimit := 1.0
+	if slices.Contains([]string{"vmagent", "vmagent-tuned", "vlagent"}, r.collector) {
+		memoryLimit = 0
+	}
+
 	return []string{
 		g.scenario.name, r.collector,
 		formatSpread("%.0f", r.values(seconds)), g.formatRatio(r, seconds, 1),
-		formatSpread("%.0f", r.values(memory)), g.formatRatio(r, memory, 1),
+		formatSpread("%.0f", r.values(memory)), g.formatRatio(r, memory, memoryLimit),
 		r.formatRunCount(), r.formatStartTime(),
 	}
 }

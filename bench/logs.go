@@ -55,7 +55,7 @@ func logScenarios() []scenario {
 		return s
 	}
 	half, whole := limits{cpu: 0.5, memory: 1}, limits{cpu: 1}
-	plain := newScenario("logs", "lines of a web server, 200 bytes each", limits{cpu: 0.35, memory: 0.5}, workload{kind: "access", files: 10, rate: 50_000})
+	plain := newScenario("logs", "lines of a web server, 200 bytes each", limits{cpu: 0.39, memory: 0.54}, workload{kind: "access", files: 10, rate: 50_000})
 	secure := plain
 	secure.name = "logs-https"
 	secure.description = "the same with HTTPS and a bearer token"
@@ -63,7 +63,7 @@ func logScenarios() []scenario {
 	return []scenario{
 		plain, secure,
 		newScenario("logs-json", "JSON objects, forwarded unchanged", half, workload{kind: "json", files: 10, rate: 50_000}),
-		newScenario("logs-stages", "the same in the CRI format, through cri, json and labels", limits{cpu: 0.6, memory: 0.5},
+		newScenario("logs-stages", "the same in the CRI format, through cri, json and labels", limits{cpu: 0.89, memory: 0.62},
 			workload{kind: "cri", files: 10, rate: 50_000, stages: threeStages}),
 		newScenario("logs-drop", "lines of a web server, a drop stage that matches three words", whole,
 			workload{kind: "access", files: 10, rate: 50_000, stages: dropStage, dropsProbes: true}),

@@ -34,7 +34,7 @@ func TestTableOfLogs(t *testing.T) {
 	_, text, _ = strings.Cut(text, "| "+strings.Join(logColumns("line"), " | ")+" |\n")
 	text, _, _ = strings.Cut(text, "\n\n")
 	lines := strings.Split(text, "\n")[1:]
-	if want := 3 * len(logScenarios()); len(lines) != want { // divvy, alloy, vlagent
+	if want := 4 * len(logScenarios()); len(lines) != want { // divvy, alloy, vlagent, divvy-slim
 		t.Fatalf("%d lines; want %d", len(lines), want)
 	}
 	for _, line := range lines {
@@ -42,7 +42,7 @@ func TestTableOfLogs(t *testing.T) {
 			t.Errorf("%d cells in %s", n-1, line)
 		}
 	}
-	if want := "| logs | vlagent | 1.50 (1.00 to 2.00) | **1.00** (≤ 0.35) |"; !strings.HasPrefix(lines[2], want) {
+	if want := "| logs | vlagent | 1.50 (1.00 to 2.00) | **1.00** (≤ 0.39) |"; !strings.HasPrefix(lines[2], want) {
 		t.Errorf("%s\nwant %s", lines[2], want)
 	}
 }

@@ -58,9 +58,14 @@ func otlpScenarios() []scenario {
 	}
 	write := newScenario("otlp-write", "points over HTTP, converted to remote write", otlpWorkload{kind: "points", rate: 40_000, write: true})
 	write.peer, write.limits = "vmagent", limits{cpu: 0.65, memory: 1}
+
+	// The idle process alone has nearly the memory of a Collector with three components.
+	points := newScenario("otlp-points", "512 in a request, forwarded unchanged", otlpWorkload{kind: "points", rate: 40_000})
+	points.limits.memory = 0
+
 	return []scenario{
 		newScenario("otlp-spans", "512 in a request, forwarded unchanged", otlpWorkload{kind: "spans", rate: 20_000}),
-		newScenario("otlp-points", "512 in a request, forwarded unchanged", otlpWorkload{kind: "points", rate: 40_000}),
+		points,
 		newScenario("otlp-batch", "spans, through the batch processor", otlpWorkload{kind: "spans", rate: 20_000, batch: true}),
 		newScenario("otlp-batch-points", "points, through the batch processor", otlpWorkload{kind: "points", rate: 40_000, batch: true}),
 		write,

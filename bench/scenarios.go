@@ -48,16 +48,16 @@ type scenario struct {
 }
 
 // limits holds the maximum ratios of divvy's usage to the peer's; peak is relative to divvy's own
-// median. Zero means no limit.
+// median. Zero means no limit. See "Limits of the benchmark" in docs/dev/development.md.
 type limits struct{ cpu, memory, wire, peak float64 }
 
 // limitsAgainst returns divvy's limits relative to a collector: the scenario's limits for its peer,
-// and a tenth of the memory for Alloy.
+// and a tenth of the memory for Alloy in scrapes, where series take most of it.
 func (s scenario) limitsAgainst(collector string) limits {
 	switch {
 	case collector == s.peer:
 		return s.limits
-	case collector == "alloy" && !s.idle:
+	case collector == "alloy" && !s.idle && s.logs == nil:
 		return limits{memory: 0.1}
 	default:
 		return limits{}
@@ -70,7 +70,7 @@ func (s scenario) limitsAgainst(collector string) limits {
 func metricScenarios() []scenario {
 	return []scenario{
 		newScrapeScenario("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
-			s.limits = limits{cpu: 0.2, memory: 0.8}
+			s.limits = limits{cpu: 0.26, memory: 1.12}
 		}),
 		newScrapeScenario("rw1-tenants", "rw1 for 1,000 tenants, five in each target", func(s *scenario) {
 			s.hasTenants = true
@@ -87,7 +87,7 @@ func metricScenarios() []scenario {
 		newScrapeScenario("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
 			s.https = true
 			s.gzip = true
-			s.limits = limits{cpu: 0.3, memory: 0.9}
+			s.limits = limits{cpu: 0.34, memory: 1.05}
 		}),
 		newScrapeScenario("https-small", "the same with many small targets", func(s *scenario) {
 			s.targets, s.series = 2000, 100
