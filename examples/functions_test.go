@@ -127,7 +127,7 @@ func setUpExampleMachine(t *testing.T) {
 	actual := maps.Clone(constants)
 	t.Cleanup(func() { maps.Copy(constants, actual) })
 
-	example := map[string]string{"hostname": "web-1", "os": "linux", "arch": "amd64", "version": "v0.3.0"}
+	example := map[string]string{"hostname": "web-1", "os": "linux", "arch": "amd64", "version": "v1.2.3"}
 	for name := range constants {
 		constants[name] = example[name]
 	}

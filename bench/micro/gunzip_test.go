@@ -46,11 +46,11 @@ type decoder struct {
 
 // listDecoders returns the implementations to compare.
 func listDecoders() []decoder {
-	own := new(inflate.Decoder)
+	bounded := new(inflate.Decoder)
 	return []decoder{
 		{"standard", newDecodeFunc(new(gzip.Reader))},
 		{"klauspost", newDecodeFunc(new(kgzip.Reader))},
-		{"own", func(dst, src []byte) ([]byte, error) { return own.Gzip(dst, src, inflate.Bounds{Bytes: len(dst)}) }},
+		{"bounded", func(dst, src []byte) ([]byte, error) { return bounded.Gzip(dst, src, inflate.Bounds{Bytes: len(dst)}) }},
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 func TestAddedComponentsPassData(t *testing.T) {
 	b := newBackend(t)
 	config := b.buildConfig("", "", `
-otelcol.receiver.added "x" { protocols { http { endpoint = IN } }; output { traces = [otelcol.processor.added.x.input] } }
+otelcol.receiver.added "x" { http { endpoint = IN }; output { traces = [otelcol.processor.added.x.input] } }
 otelcol.processor.added "x" { name { from_attributes = ["card"] }; output { traces = [otelcol.exporter.added.x.input] } }
 otelcol.exporter.added "x" { encoding = "json"; client { endpoint = URL; compression = "none" }; sending_queue { max_bytes = 100000000 } }`)
 	startNode(t, t.TempDir(), config,
