@@ -136,7 +136,7 @@ func (p docPrinter) printResults(query, notice string) error {
 
 	text := p.manual.RenderResults(results, p.terminal)
 	if total > len(results) {
-		text += fmt.Sprintf("\nThese are the best %d of %d sections. More words narrow the search.\n", len(results), total)
+		text += fmt.Sprintf("\nThese are the best %d of %d sections.\n", len(results), total)
 	}
 
 	fmt.Fprint(p.con.err, notice)

@@ -10,13 +10,15 @@ import (
 )
 
 const (
+	maxKeywords   = 2   // more words are a question, whose answer rarely has them all
 	maxQueryWords = 16  // bounds the cost of a search; further words are ignored
 	excerptBytes  = 220 // approximate length of an excerpt
 	contextBytes  = 60  // approximate length of an excerpt before its first match
 )
 
 // stopWords occur in questions, but say nothing about their subject.
-const stopWords = "a an and are can do does how i in is my of the to what when why"
+const stopWords = "a an and are be can do does doesn't for from how i in is it my of on or some than that the " +
+	"there this to using what when why with"
 
 // upgradeNotesPage describes earlier versions, in the same words as the symptoms of the current one.
 const upgradeNotesPage = "upgrade-notes"
@@ -24,7 +26,11 @@ const upgradeNotesPage = "upgrade-notes"
 // A Result is a section that matches a query.
 type Result struct {
 	Section
-	Excerpt []Fragment
+	Excerpt   []Fragment
+	IsPartial bool // the section lacks a word of the query
+
+	line      string  // of the text, the one that matches best
+	relevance float64 // for a question; it ranks after currentScore
 
 	// The criteria of the ranking, the most important first.
 	nameScore, currentScore, wholeWords, headingScore, textScore int
@@ -44,36 +50,91 @@ func (s Section) Label() string {
 	return s.Title + " › " + s.Heading
 }
 
-// Search returns the best limit sections that contain all words of query, and the number of all such
-// sections. Case is ignored, and a word also matches longer words that begin with it. The page that the
-// query names ranks first, and whole words rank above parts of words. Among the rest, matches in headings
-// precede those in page titles, and these precede those in the text. Equal results keep their order.
-// The upgrade notes of a version rank last, unless the query has a word of their title or heading.
+// Search returns the best limit sections for query, and the number of all matching sections. Case is
+// ignored, and a word also matches longer words that begin with it.
+//
+// One or two words are keywords, and select the sections that contain them all. The page that they name
+// ranks first, then whole words above parts of words, and headings above page titles above text.
+// For a longer query, or keywords that no section contains, any word suffices and rare words count most.
+//
+// Equal results keep their order. The upgrade notes of a version rank last, unless they have all words
+// and one of these is in their title or heading.
 func Search(sections []Section, query string, limit int) (results []Result, total int) {
 	words := splitQuery(query)
-	for _, section := range sections {
-		if result, ok := matchSection(section, words); ok {
-			results = append(results, result)
-		}
+	if len(words) <= maxKeywords {
+		results = matchKeywords(sections, words)
+	}
+	if len(results) == 0 {
+		results = matchQuestion(sections, query)
+		words = append(words, listStems(words)...)
 	}
 
 	slices.SortStableFunc(results, func(a, b Result) int {
 		return cmp.Or(
 			cmp.Compare(b.nameScore, a.nameScore),
 			cmp.Compare(b.currentScore, a.currentScore),
+			cmp.Compare(b.relevance, a.relevance),
 			cmp.Compare(b.wholeWords, a.wholeWords),
 			cmp.Compare(b.headingScore, a.headingScore),
 			cmp.Compare(b.textScore, a.textScore),
 		)
 	})
+	results = dropRepeatedRows(results)
 
 	total = len(results)
 	results = results[:min(limit, total)]
-	for i := range results {
-		results[i].Excerpt = markWords(cutExcerpt(results[i].text, words), words)
+	for i, result := range results {
+		results[i].Excerpt = markWords(cutExcerpt(cmp.Or(result.line, result.text), words), words)
 	}
 	return results, total
 }
+
+// matchKeywords returns the sections that contain all words.
+func matchKeywords(sections []Section, words []string) []Result {
+	var results []Result
+	for _, section := range sections {
+		if result, ok := matchSection(section, words); ok {
+			results = append(results, result)
+		}
+	}
+	return results
+}
+
+// matchQuestion returns the sections that contain any stem of query.
+func matchQuestion(sections []Section, query string) []Result {
+	words := splitQuery(query)
+	terms := weighStems(sections, listStems(words))
+	phrase := foldCase(strings.Trim(query, ` "?`))
+
+	var results []Result
+	for _, section := range sections {
+		result, hasAllWords := matchSection(section, words)
+		result.Section = section
+		result.IsPartial = !hasAllWords
+		result.relevance, result.line = scoreRelevance(section, terms, phrase)
+		if section.Page != upgradeNotesPage {
+			result.currentScore = 1
+		}
+
+		if result.relevance > 0 {
+			results = append(results, result)
+		}
+	}
+	return results
+}
+
+// dropRepeatedRows keeps the first of the results that match only in the same table row, such as a
+// flag of several commands.
+func dropRepeatedRows(results []Result) []Result {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(results, func(r Result) bool {
+		isRepeated := seen[r.line] && strings.Contains(r.line, " · ")
+		seen[r.line] = true
+		return isRepeated && r.headingScore == 0
+	})
+}
+
+func isStopWord(word string) bool { return slices.Contains(strings.Fields(stopWords), word) }
 
 // splitQuery returns the words of a query in lower case, without surrounding punctuation. It omits
 // stop words, unless there are no others.
@@ -86,9 +147,7 @@ func splitQuery(query string) []string {
 		}
 	}
 
-	keywords := slices.DeleteFunc(slices.Clone(words), func(word string) bool {
-		return slices.Contains(strings.Fields(stopWords), word)
-	})
+	keywords := slices.DeleteFunc(slices.Clone(words), isStopWord)
 	if len(keywords) == 0 {
 		return words
 	}
@@ -148,6 +207,7 @@ func matchSection(s Section, words []string) (Result, bool) {
 
 	// Words in one paragraph are more likely to be related than words all over a long section.
 	line, offsets := findBestLine(s.text, words)
+	result.line = line
 	result.textScore += 10 * len(offsets)
 	if len(words) > 1 && hasWholeWord(s.text, phrase) {
 		result.textScore += 10

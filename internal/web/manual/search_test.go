@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -36,7 +37,8 @@ func TestSearchRanksHeadingsBeforeText(t *testing.T) {
 	f("queue_size", "reference/write")
 	f("up", "")
 	f("meaning", "")
-	f("queue missing", "")
+	f("segments missing", "queues#format")
+	f("absent missing", "")
 	f(" ? ", "")
 	f("\xff(.*", "")
 
@@ -175,6 +177,73 @@ func TestCommonTermsFindTheirPageFirst(t *testing.T) {
 	f("permission denied", "errors#reading-lines")
 	f("too many open files", "errors#reading-lines")
 	f("address already in use", "errors#loading-a-configuration")
+}
+
+func TestQuestionsFindTheirAnswer(t *testing.T) {
+	sections := Embedded().ListSections()
+
+	f := func(query, want string) {
+		t.Helper()
+		results, _ := Search(sections, query, 3)
+		var got []string
+		for _, result := range results {
+			got = append(got, result.URL())
+		}
+		if !slices.Contains(got, want) {
+			t.Errorf("%q finds %q; want %s among them", query, got, want)
+		}
+	}
+
+	f("reload does not detect env variable changes", "configuration#environment-variables")
+	f("some pods consume more memory than others", "clustering#even-load")
+	f("kubernetes events duplicate logs clustered", "reference/loki.source.kubernetes_events")
+	f("each daemonset pod watches all pods logs", "kubernetes#discover-only-the-pods-of-one-node")
+	f("basic auth for UI", "blocks#http")
+	f("access scrape params in relabel __param_module", "metrics#url-parameters")
+	f("blank Content-Type", "errors#scraping")
+	f("remote write max_retries", "delivery#limit-retries")
+	f("journal no logs", "reference/loki.source.journal#no-logs-arrive")
+	f("syslog no logs", "reference/loki.source.syslog#no-logs-arrive")
+	f("maximum number of log files tailing", "logs#many-files")
+	f("timestamp from JSON log", "logs#timestamps")
+	f("drop log lines containing string", "logs#drop-lines")
+	f("remove port from instance label", "reference/rule#common-rules")
+	f("target down but curl works", "troubleshoot#a-target-is-down")
+	f("exclude files from __path__", "reference/local.file_match")
+}
+
+func TestPartialMatchesRankByRarity(t *testing.T) {
+	m := newTestManual(map[string]string{
+		"a": "# A\n\nA queue.\n",
+		"b": "# B\n\nOne queue.\n",
+		"c": "# C\n\nThe queue.\n\nOne retry.\n",
+	})
+
+	results, _ := Search(m.ListSections(), "queues max_retries", 1)
+	want := "C (partial match)\n  divvy doc c\n  One retry.\n"
+	if got := m.RenderResults(results, Terminal{}); got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}
+
+func TestIdenticalRowsAppearOnce(t *testing.T) {
+	table := "| flag | meaning |\n|---|---|\n| --addr | address of a node |\n"
+	sections := newTestManual(map[string]string{"a": "# A\n\n" + table, "b": "# B\n\n" + table}).ListSections()
+
+	for _, query := range []string{"addr", "change node address"} {
+		if _, total := Search(sections, query, 10); total != 1 {
+			t.Errorf("%q finds %d sections; want 1", query, total)
+		}
+	}
+}
+
+func TestGlobalBlocksAreTopics(t *testing.T) {
+	for _, name := range []string{"http", "logging", "tracing", "remotecfg", "import.git"} {
+		section, _ := Embedded().Find(name)
+		if section.Page != blocksPage || section.Heading != name {
+			t.Errorf("%s opens %q; want its block", name, section.URL())
+		}
+	}
 }
 
 func TestUpstreamNamesFindTheirExporterFirst(t *testing.T) {

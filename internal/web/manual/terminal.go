@@ -35,7 +35,12 @@ func (m Manual) RenderResults(results []Result, t Terminal) string {
 			excerpt = append(excerpt, s)
 		}
 
-		block := t.wrap([]span{{result.Label(), bold}})
+		label := []span{{result.Label(), bold}}
+		if result.IsPartial {
+			label = append(label, span{text: " (partial match)"})
+		}
+
+		block := t.wrap(label)
 		block = append(block, t.format(span{formatCommand(m.Topic(result.Section)), code}))
 		block = append(block, t.indent(2).wrap(excerpt)...)
 		lines = appendBlock(lines, prefixLines(block, "", "  "))

@@ -10,6 +10,7 @@ import (
 // The pages with sections that have a name of their own.
 const (
 	alertsPage    = "runbooks"
+	blocksPage    = "blocks"
 	commandsPage  = "command-line"
 	functionsPage = "functions"
 	stagesPage    = referenceFolder + "loki.process"
@@ -20,6 +21,7 @@ const (
 //	clustering, loki.process      a page, in any case or under a former name
 //	clustering#tls                an anchor on a page
 //	stage.regex, sys.env          a stage, a function, an alert or a command
+//	http, import.git              a block that is not a component
 //	prometheus.scrape.clustering  a block of a component, or else the ID of a component
 //	clustering shared secret      a page and one of its headings
 //	shared secret                 a heading that only one section has
@@ -34,6 +36,10 @@ func (m Manual) Find(topic string) (Section, bool) {
 		if strings.EqualFold(section.name(), topic) {
 			return section, true
 		}
+	}
+
+	if section, ok := m.findOnPage(blocksPage, topic); ok && strings.EqualFold(section.Heading, topic) {
+		return section, true
 	}
 
 	if section, ok := m.findInComponent(topic); ok {
