@@ -40,6 +40,7 @@ updates:
       - /e2e/otelcol/loki
       - /e2e/prometheus
       - /e2e/ui
+      - /examples/custom
       - /internal/dev/tools
       - /packaging
     schedule:
