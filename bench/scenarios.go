@@ -98,7 +98,7 @@ func metricScenarios() []scenario {
 		newScrapeScenario("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
 			s.protobuf = true
 			s.peer = "prometheus"
-			s.limits = limits{cpu: 0.15, memory: 0.25}
+			s.limits = limits{cpu: 0.5, memory: 0.25}
 		}),
 		newScrapeScenario("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
 			s.rules, s.limits = true, limits{cpu: 0.15}

@@ -1,7 +1,7 @@
 // Package walk converts scraped pages to batches for a sink, using a scrape cache per target.
 //
 //	page ─► inflate ─► by line (text), by comparison (OpenMetrics), ─► Batch ─► Sink.Append
-//	                   protopage, or Prometheus' parser                  │
+//	                   or Prometheus' parser                             │
 //	                        ▲                                            ▼
 //	                        └──────────────── Memory ◄────────────────commit
 //

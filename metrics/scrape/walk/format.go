@@ -112,9 +112,6 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 		}
 		w.restartUnfiltered()
 		w.cursor = lineCursor{rest: body}
-	case media == mediaProtobuf && byLine && !w.visit.Memory.isUnusual:
-		w.restartUnfiltered()
-		return w.readProtobuf(body, contentType)
 	case w.filter.isActive():
 		w.restartUnfiltered()
 	}

@@ -282,18 +282,6 @@ func (m *matcher) finishPage(b *batchBuilder, now int64) (damaged int) {
 	return damaged
 }
 
-// countNewHandles returns the number of handles resolved in this pass that no old entry has.
-func (m *matcher) countNewHandles() int {
-	added := make(map[telemetry.Handle]bool, len(m.resolved))
-	for _, h := range m.resolved {
-		added[h] = true
-	}
-	for _, e := range m.old {
-		delete(added, e.handle)
-	}
-	return len(added)
-}
-
 // commit stores the entries of a finished page in cache, which takes over their handles. It returns
 // the handles that the caller must release; the slice is valid until the next pass.
 func (m *matcher) commit(cache *Memory) []telemetry.Handle {

@@ -29,8 +29,6 @@ type Memory struct {
 	auditPos  int32 // index of the next entry to audit
 	isCorrupt bool  // detected by a failed scrape, which could not replace the entries
 
-	isUnusual bool // a valid protobuf page required Prometheus' parser
-
 	timestamps map[telemetry.Handle]int64      // latest explicit timestamp, by series
 	exemplars  map[telemetry.Handle]exemplarID // latest exemplar, by series
 }

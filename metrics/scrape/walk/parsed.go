@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/textparse"
 
-	"github.com/divvy-collector/divvy/internal/metrics/protopage"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -30,6 +29,11 @@ func (s *parserSample) isHistogram() bool { return s.h != nil || s.fh != nil }
 
 // readWithParser reads body with Prometheus' parser, which supports all formats and options.
 func (w *Walk) readWithParser(body []byte, contentType string) error {
+	w.family.parsed = &telemetry.Metadata{}
+	if w.visit.Target.Native && parseMediaType(contentType, w.visit.Rules.DefaultType) == mediaProtobuf {
+		return w.readNativeProtobuf(body)
+	}
+
 	p, err := textparse.New(body, contentType, nil, w.visit.parserOptions())
 	if p == nil {
 		return err
@@ -37,16 +41,9 @@ func (w *Walk) readWithParser(body []byte, contentType string) error {
 	return w.readEntries(p, body)
 }
 
-// readEntries reads all entries of p, a parser for body.
+// readEntries reads all entries of p, a parser for body or a part of it.
 func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
-	w.family.parsed = &telemetry.Metadata{}
-	protoParser, _ := p.(*protopage.Parser)
-
 	for {
-		if protoParser != nil {
-			w.readKnownNumbers(protoParser)
-		}
-
 		kind, err := p.Next()
 		if errors.Is(err, io.EOF) {
 			w.cacheLinesBefore(nil)

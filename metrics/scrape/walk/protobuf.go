@@ -1,64 +1,112 @@
 package walk
 
 import (
-	"github.com/divvy-collector/divvy/internal/metrics/protopage"
-	"github.com/divvy-collector/divvy/telemetry"
+	"encoding/binary"
+
+	"github.com/prometheus/prometheus/model/textparse"
+	dto "github.com/prometheus/prometheus/prompb/io/prometheus/client"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 )
 
-// readProtobuf reads a protobuf page. A target with an unusual page stays with Prometheus' parser,
-// because the two parsers identify series differently and each switch resolves all series again.
-func (w *Walk) readProtobuf(body []byte, contentType string) error {
-	if w.protobuf == nil {
-		w.protobuf = new(protopage.Parser)
-	}
-	defer w.correctSeriesAdded()
+// Prometheus' parser keeps its position in the exemplars from one native histogram of a family to the
+// next, and so skips those of all but the first. Each histogram therefore gets a parser of its own. This
+// file can go when TestPrometheusSkipsExemplarsOfLaterHistograms fails.
 
-	w.protobuf.Reset(body, protopage.Options{Native: w.visit.Target.Native, Classic: w.visit.Target.Classic})
-	err := w.readEntries(w.protobuf, body)
-	if !w.protobuf.IsUnusual() {
-		return err
-	}
+// The fields of a MetricFamily.
+const (
+	typeField   = 3
+	metricField = 4
+)
 
-	w.startPass()
-	err = w.readWithParser(body, contentType)
-	w.visit.Memory.isUnusual = err == nil
-	return err
-}
-
-// correctSeriesAdded excludes known series that only have a new key, because the parser or the
-// order of their labels has changed.
-func (w *Walk) correctSeriesAdded() {
-	if w.SeriesAdded > 0 && len(w.matcher.old) > 0 {
-		w.SeriesAdded = min(w.SeriesAdded, w.matcher.countNewHandles())
-	}
-}
-
-// readKnownNumbers reads samples as long as each belongs to the expected series, as readKnownLines
-// does for text.
-func (w *Walk) readKnownNumbers(p *protopage.Parser) {
-	if !w.canUseFastPath() || w.visit.Rules.StartTimestamps {
-		return
-	}
-
-	p.ReadNumbers(func(key []byte, value float64) bool {
-		if w.matcher.pos >= len(w.matcher.old) || w.matcher.pos == w.auditor.due {
-			return false
+// readNativeProtobuf reads a protobuf page that may have native histograms.
+func (w *Walk) readNativeProtobuf(body []byte) error {
+	unread := 0 // the other families are read together
+	for end := 0; end < len(body); {
+		family, size := protowire.ConsumeBytes(body[end:])
+		if size < 0 {
+			break // the parser reports it
 		}
 
-		e := &w.matcher.old[w.matcher.pos]
-		switch {
-		case !e.hasText(w.matcher.hashText(key), len(key)) || !e.isIntact():
-			return false
-		case e.flags == tracked:
-			w.batch.Samples = append(w.batch.Samples, telemetry.Sample{Handle: e.handle, T: w.now, V: value})
-			w.Added++
-			w.Appended++
-		case e.flags != 0 || e.handle != telemetry.Dropped:
-			return false
+		start := end
+		end += size
+		if !isHistogramFamily(family) {
+			continue
 		}
 
-		w.matcher.pos++
-		w.Total++
-		return true
-	})
+		if err := w.readEntries(w.newProtobufParser(body[unread:start]), body); err != nil {
+			return err
+		}
+		if err := w.readHistograms(family, body); err != nil {
+			return err
+		}
+		unread = end
+	}
+	return w.readEntries(w.newProtobufParser(body[unread:]), body)
+}
+
+// isHistogramFamily reports whether family has histograms, and no malformed field.
+func isHistogramFamily(family []byte) (isHistogram bool) {
+	for tag, content := range protofield.All(family) {
+		switch tag {
+		case 0:
+			return false
+		case typeField<<3 | protofield.Varint:
+			kind := dto.MetricType(protofield.Uint(content))
+			isHistogram = kind == dto.MetricType_HISTOGRAM || kind == dto.MetricType_GAUGE_HISTOGRAM
+		}
+	}
+	return isHistogram
+}
+
+// readHistograms reads each metric of a family as a page with only that metric.
+func (w *Walk) readHistograms(family, body []byte) error {
+	var header []byte
+	var metrics [][]byte
+	for len(family) > 0 {
+		tag, _, rest := protofield.Next(family)
+		field := family[:len(family)-len(rest)]
+		family = rest
+
+		if tag>>3 == metricField {
+			metrics = append(metrics, field)
+		} else {
+			header = append(header, field...)
+		}
+	}
+
+	var page []byte
+	for i, metric := range metrics {
+		page = binary.AppendUvarint(page[:0], uint64(len(header)+len(metric)))
+		page = append(page, header...)
+		page = append(page, metric...)
+
+		p := w.newProtobufParser(page)
+		if i > 0 {
+			p = withoutMetadata{p}
+		}
+		if err := w.readEntries(p, body); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *Walk) newProtobufParser(page []byte) textparse.Parser {
+	o := w.visit.parserOptions()
+	return textparse.NewProtobufParser(page, o.IgnoreNativeHistograms, o.KeepClassicOnClassicAndNativeHistograms,
+		o.ConvertClassicHistogramsToNHCB, o.EnableTypeAndUnitLabels, nil)
+}
+
+// withoutMetadata is a parser that skips the help, type and unit of its families.
+type withoutMetadata struct{ textparse.Parser }
+
+func (p withoutMetadata) Next() (textparse.Entry, error) {
+	for {
+		kind, err := p.Parser.Next()
+		if err != nil || kind == textparse.EntrySeries || kind == textparse.EntryHistogram {
+			return kind, err
+		}
+	}
 }

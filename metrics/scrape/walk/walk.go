@@ -8,7 +8,6 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/metrics/protopage"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -31,11 +30,10 @@ type Walk struct {
 	lost error // from passing delayed batches to the previous sink
 
 	// Parser state:
-	line     exposition.Line
-	builder  labels.ScratchBuilder
-	family   family
-	cursor   lineCursor
-	protobuf *protopage.Parser // nil until a protobuf page is read
+	line    exposition.Line
+	builder labels.ScratchBuilder
+	family  family
+	cursor  lineCursor
 
 	inflater   inflater
 	matcher    matcher
@@ -257,10 +255,6 @@ func (w *Walk) commit(failed bool) {
 
 // detachTarget clears the state of the scrape, and frees oversized buffers.
 func (w *Walk) detachTarget() {
-	if cap(w.growth.page) >= smallPageBytes/2 { // the parser points into the page, whose buffer may be unmapped
-		w.protobuf = nil
-	}
-
 	overBudget := w.growth.rejected || w.inflater.rejected
 	w.inflater.release(overBudget)
 	if overBudget {
