@@ -38,7 +38,8 @@ const profilesGate = "service.profilesSupport"
 // AddConfigFlag adds the flags with which the Collector names and changes its configuration.
 func AddConfigFlag(cmd *cobra.Command, locations *[]string) {
 	cmd.Flags().StringArrayVar(locations, "config", nil,
-		"`location` of a Collector's configuration: PATH, file:PATH, env:VARIABLE or yaml:TEXT; repeat it to merge several")
+		"`location` of a configuration: PATH, file:PATH, env:VARIABLE or yaml:TEXT; repeat it to merge several; "+
+			"it is the Collector's unless you set --config.format")
 	cmd.Flags().StringArray("set", nil,
 		"`KEY=VALUE` that overrides the Collector's files, such as processors.batch.timeout=2s; repeat it to set several")
 	cmd.Flags().StringSlice("feature-gates", nil, "`list` of the Collector's feature gates; only "+profilesGate+" is accepted")

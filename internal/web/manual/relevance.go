@@ -114,6 +114,12 @@ func scoreRelevance(s Section, terms []term, phrase string) (score float64, best
 		}
 	}
 
+	// A query that names a stage or a function is about it, although examples elsewhere have more of its words.
+	isNamed := func(t term) bool { return strings.Contains(t.stem, ".") && t.stem == trimEnding(s.name()) }
+	if slices.ContainsFunc(terms, isNamed) {
+		score *= 2
+	}
+
 	// Many components have the same blocks, which would otherwise displace the guides.
 	if s.isCode && s.name() == "" {
 		score *= 0.8

@@ -167,6 +167,8 @@ func TestCommonTermsFindTheirPageFirst(t *testing.T) {
 	f("timestamp too old", "errors")
 	f("ingestion rate limit exceeded", "errors#sending-lines")
 	f("context deadline exceeded", "errors#connecting-to-a-server")
+	f("INVALID is not a valid start token", "errors#scraping")
+	f("send stage.metrics to remote_write", "reference/loki.process#stagemetrics")
 	f("connection refused", "errors#connecting-to-a-server")
 	f("self-signed", "errors#connecting-to-a-server")
 	f("certificate signed by unknown authority", "errors#connecting-to-a-server")
