@@ -212,6 +212,20 @@ func TestQuestionsFindTheirAnswer(t *testing.T) {
 	f("remove port from instance label", "reference/rule#common-rules")
 	f("target down but curl works", "troubleshoot#a-target-is-down")
 	f("exclude files from __path__", "reference/local.file_match")
+	f("re-read log files from beginning", "logs#read-files-again")
+	f("redact sensitive data in logs", "logs#mask-sensitive-data")
+	f("tenant based on label logs", "logs#tenants")
+	f("json stage not working kubernetes pod logs", "logs#a-stage-is-not-working")
+	f("duplicate logs after restart", "logs#duplicate-lines")
+	f("otlp resource attributes as loki labels", "opentelemetry#send-otlp-logs-to-loki")
+	f("root span not yet received", "opentelemetry#sampling-whole-traces")
+	f("otlp exporter HTTPS_PROXY", "reference/otelcol.exporter.otlphttp")
+	f("failed to create fsnotify watcher", "errors#reading-lines")
+	f("keep some series of one metric", "metrics#keep-only-some-series-of-one-metric")
+	f("default value if label is missing", "reference/rule#common-rules")
+	f("remote write to two destinations", "configuration#multiple-destinations")
+	f("conditional if else expression", "configuration#conditions-and-variables")
+	f("ServiceMonitor ignored no targets", "troubleshoot#a-target-is-not-discovered")
 }
 
 func TestPartialMatchesRankByRarity(t *testing.T) {
