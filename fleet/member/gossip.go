@@ -123,15 +123,24 @@ func (g *gossiper) renewMetadata(ctx context.Context) {
 		case <-g.renew:
 		}
 
-		// There is no need to wait for peers: NotifyUpdate shows at once whether memberlist
-		// accepted the update.
-		_ = g.list.UpdateNode(time.Millisecond)
+		g.updateMetadata()
 		if !g.state.isMetadataGossiped() {
 			if !backoff.Sleep(ctx, tickInterval) {
 				return
 			}
 			signal(g.renew)
 		}
+	}
+}
+
+// updateMetadata passes the metadata to memberlist, unless this node has departed. memberlist forgets the
+// node half a minute later, and then panics.
+func (g *gossiper) updateMetadata() {
+	select {
+	case <-g.liveness.departed:
+	default:
+		// There is no need to wait for peers: NotifyUpdate shows at once whether memberlist accepted it.
+		_ = g.list.UpdateNode(time.Millisecond)
 	}
 }
 

@@ -194,3 +194,21 @@ func TestAnUpdateReplacesOnlyTheQueuedOneOfItsSubject(t *testing.T) {
 		t.Errorf("sent the messages %s; %d subjects remain", sent, len(q.bySubject))
 	}
 }
+
+// A component with a hanging receiver can take longer to stop than memberlist remembers the node.
+func TestDepartedNodeSurvivesASlowStop(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		x, y := b.start("node-0", nil), b.start("node-1", nil)
+		b.awaitConverged(15*time.Second, "two serve", 2, x, y)
+		if err := y.Leave(b.t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		b.advanceTime(2 * time.Minute)
+		signal(y.gossip.renew)
+		b.advanceTime(time.Second)
+
+		b.leave(y)
+		b.awaitConverged(time.Second, "one serves", 1, x)
+	})
+}

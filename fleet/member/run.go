@@ -70,7 +70,7 @@ func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 		// The gossip is blocked until the renewal. It must drop its waiting packets and get the new metadata,
 		// or it would refute this node's death with the old window.
 		n.gossip.transport.SetGate(true)
-		_ = n.gossip.list.UpdateNode(time.Millisecond)
+		n.gossip.updateMetadata()
 	}
 
 	// The lease is renewed only after the View with the withdrawal is published. Otherwise components would
