@@ -6,6 +6,7 @@ import (
 	"go.opentelemetry.io/collector/processor"
 	"go.opentelemetry.io/collector/receiver"
 
+	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
 	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -31,9 +32,10 @@ func Processor(name string, newFactory func() processor.Factory) kinds.Kind {
 // settings of the Collector's exporter.
 //
 // divvy's queue on disk replaces the exporter's queue and retries. Data leaves that queue when the
-// exporter returns no error, or a permanent one.
+// exporter returns no error, or a permanent one. It starts for each signal with the first data.
 func Exporter(name string, newFactory func() exporter.Factory) kinds.Kind {
-	k := &kind{name: "otelcol.exporter." + name, factory: adaptFactory(newFactory), isAdded: true, hasQueue: true}
+	onDemand := func() component.Factory { return lifecycle.OnDemandFactory{Factory: newFactory()} }
+	k := &kind{name: "otelcol.exporter." + name, factory: onDemand, isAdded: true, hasQueue: true}
 
 	described := k.toComponentKind()
 	described.Signals = listSupportedSignals(newFactory())

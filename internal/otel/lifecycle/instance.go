@@ -96,6 +96,8 @@ func Create(f component.Factory, set Settings) (inst Instance, err error) {
 		if p, err := f.Create(exporter.Settings{ID: id, TelemetrySettings: t}, cfg); inst.addPart(p, err) {
 			inst.Encoded = p
 		}
+	case OnDemandFactory:
+		inst.createOnDemand(f, exporter.Settings{ID: id, TelemetrySettings: t}, cfg)
 	case exporter.Factory:
 		inst.createExporter(f, exporter.Settings{ID: id, TelemetrySettings: t}, cfg)
 	case extension.Factory:
