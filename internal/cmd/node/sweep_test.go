@@ -26,7 +26,8 @@ import.http "slow" {
 slow.module "m" { }
 `
 	c := startCollector(t, config, func(cfg *Config) {
-		for _, dir := range []string{"loki.write.a/old", "pyroscope.write.b/k", "slow.module.m/loki.write.c/k"} {
+		dirs := []string{"loki.write.a/old", "otelcol.exporter.added.d/k", "pyroscope.write.b/k", "slow.module.m/loki.write.c/k"}
+		for _, dir := range dirs {
 			q, err := queue.Open(queue.Config{FS: vfs.OS(), Dir: filepath.Join(cfg.StoragePath, dir)})
 			if err := errors.Join(err, q.Append(queue.Record{Items: 7, Payload: []byte("x")}), q.Close()); err != nil {
 				t.Fatal(err)
@@ -41,7 +42,8 @@ slow.module "m" { }
 		}
 		return got != nil
 	})
-	if want := []string{"loki.write.a 7 lines", "pyroscope.write.b 7 profiles"}; !slices.Equal(got, want) {
+	want := []string{"loki.write.a 7 lines", "otelcol.exporter.added.d 7 items", "pyroscope.write.b 7 profiles"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q; want %q", got, want)
 	}
 

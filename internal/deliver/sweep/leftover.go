@@ -40,6 +40,9 @@ const (
 // moduleName matches the directories that can contain those of components.
 var moduleName = regexp.MustCompile(`^([\pL\pN_]+(\.[\pL\pN_]+)+|foreach(_.*)?|remotecfg)$`)
 
+// queuedType matches the types with queues that another build may have left, although this one lacks them.
+var queuedType = regexp.MustCompile(`^(otelcol\.exporter\.\w+|otelcol\.processor\.tail_sampling|pyroscope\.write)$`)
+
 // findLeftovers returns the leftovers in the directory of a module, which is "" for the root.
 func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) {
 	entries, _ := os.ReadDir(path.Join(s.cfg.Dir, module)) // the queues report a failing disk
@@ -53,7 +56,8 @@ func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) 
 		name := entry.Name()
 		id := path.Join(module, name)
 		typeName := strings.TrimSuffix(name, path.Ext(name))
-		kind, isComponent := s.cfg.Kinds[typeName]
+		kind, isKnown := s.cfg.Kinds[typeName]
+		isComponent := isKnown || queuedType.MatchString(typeName)
 
 		switch use := claims[id].use; {
 		case !entry.IsDir(), use == Whole:
