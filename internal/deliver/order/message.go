@@ -1,11 +1,13 @@
 package order
 
 import (
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 )
 
 // A Message is the state of one queue of a node, for its peers.
@@ -54,183 +56,130 @@ type Message struct {
 	BoundBy       string              // its node
 }
 
-// The encoding is protobuf, so readers skip unknown fields. Version 0.2.0 reads and writes
-// fields 1 and 2 for loki.write. Times are Unix ms, except Sent, which is Unix µs.
-const (
-	fieldQueue = iota + 1
-	fieldHead
-	fieldSent
-	fieldOldest
-	fieldItems
-	fieldBytes
-	fieldWaitsFor
-	fieldStalled
-	fieldQuery
-	fieldFailing
-	fieldReached
-	fieldSuccessor
-	fieldSuccessorHead
-	fieldProbe
-	fieldActive
-	fieldFailed
-	fieldStarted
-	fieldIsNew
-	fieldClusterStarted
-	fieldStopped
-	fieldQuick
-	fieldKnowsDeputies
-	fieldDeputy
-	fieldBound
-	fieldBoundBy
-)
+// listFields returns pointers to the fields of m, by their numbers. The encoding is protobuf, so readers skip
+// unknown fields. Version 0.2.0 reads and writes fields 1 and 2 for loki.write. Times are Unix ms.
+func (m *Message) listFields() []any {
+	return []any{
+		1:  &m.Queue,
+		2:  &m.Head,
+		3:  inMicroseconds{&m.Sent},
+		4:  &m.Oldest,
+		5:  &m.Items,
+		6:  &m.Bytes,
+		7:  &m.WaitsFor,
+		8:  &m.Stalled,
+		9:  &m.Query,
+		10: &m.Failing,
+		11: &m.Reached,
+		12: &m.Successor,
+		13: &m.SuccessorHead,
+		14: &m.Probe,
+		15: &m.Active,
+		16: &m.Failed,
+		17: &m.Started,
+		18: &m.IsNew,
+		19: &m.ClusterStarted,
+		20: &m.Stopped,
+		21: &m.Quick,
+		22: &m.KnowsDeputies,
+		23: &m.Deputies,
+		24: &m.Bound,
+		25: &m.BoundBy,
+	}
+}
+
+// inMicroseconds is a time that is encoded as Unix µs.
+type inMicroseconds struct{ *time.Time }
 
 // Encode returns the bytes of m.
 func (m Message) Encode() (b []byte) {
-	putText := func(field protowire.Number, s string) {
-		if s != "" {
-			b = protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), s)
+	for i, field := range m.listFields() {
+		number := protowire.Number(i)
+		for _, s := range listTexts(field) {
+			if s != "" {
+				b = protowire.AppendString(protowire.AppendTag(b, number, protowire.BytesType), s)
+			}
 		}
-	}
-	putNumber := func(field protowire.Number, n int64) {
-		if n != 0 {
-			b = protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), uint64(n))
+
+		if n := getNumber(field); n > 0 {
+			b = protowire.AppendVarint(protowire.AppendTag(b, number, protowire.VarintType), uint64(n))
 		}
-	}
-	putTime := func(field protowire.Number, t time.Time) {
-		if !t.IsZero() {
-			putNumber(field, t.UnixMilli())
-		}
-	}
-
-	putText(fieldQueue, m.Queue)
-	putTime(fieldHead, m.Head)
-	if !m.Sent.IsZero() {
-		putNumber(fieldSent, m.Sent.UnixMicro())
-	}
-
-	putTime(fieldOldest, m.Oldest)
-	putNumber(fieldItems, m.Items)
-	putNumber(fieldBytes, m.Bytes)
-
-	putText(fieldWaitsFor, m.WaitsFor)
-	putNumber(fieldStalled, int64(protowire.EncodeBool(m.Stalled)))
-	putNumber(fieldQuery, int64(protowire.EncodeBool(m.Query)))
-	putNumber(fieldFailing, int64(protowire.EncodeBool(m.Failing)))
-
-	putTime(fieldReached, m.Reached)
-	putTime(fieldQuick, m.Quick)
-	putText(fieldSuccessor, m.Successor)
-	putTime(fieldSuccessorHead, m.SuccessorHead)
-	putNumber(fieldProbe, int64(m.Probe))
-	putTime(fieldActive, m.Active)
-	putTime(fieldFailed, m.Failed)
-	putTime(fieldStarted, m.Started)
-	putTime(fieldClusterStarted, m.ClusterStarted)
-	putNumber(fieldIsNew, int64(protowire.EncodeBool(m.IsNew)))
-	putNumber(fieldStopped, int64(protowire.EncodeBool(m.Stopped)))
-
-	putNumber(fieldKnowsDeputies, int64(protowire.EncodeBool(m.KnowsDeputies)))
-	putTime(fieldBound, m.Bound)
-	putText(fieldBoundBy, m.BoundBy)
-	for _, name := range m.Deputies {
-		putText(fieldDeputy, name)
 	}
 	return b
 }
 
 // Decode is the inverse of Encode.
 func Decode(b []byte) (m Message, err error) {
-	for len(b) > 0 {
-		field, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return Message{}, fmt.Errorf("decode a queue's state: %w", protowire.ParseError(n))
+	fields := m.listFields()
+	for tag, content := range protofield.All(b) {
+		switch number, kind := tag>>3, tag&7; {
+		case tag == 0:
+			return Message{}, errors.New("decode a queue's state: a field is malformed")
+		case number >= uint64(len(fields)):
+		case kind == protofield.Bytes:
+			setText(fields[number], string(content))
+		case kind == protofield.Varint:
+			setNumber(fields[number], int64(protofield.Uint(content)))
 		}
-		b = b[n:]
-
-		switch kind {
-		case protowire.BytesType:
-			var s string
-			s, n = protowire.ConsumeString(b)
-			m.setText(field, s)
-		case protowire.VarintType:
-			var v uint64
-			v, n = protowire.ConsumeVarint(b)
-			m.setNumber(field, int64(v))
-		default:
-			n = protowire.ConsumeFieldValue(field, kind, b)
-		}
-		if n < 0 {
-			return Message{}, fmt.Errorf("decode a queue's state: %w", protowire.ParseError(n))
-		}
-		b = b[n:]
 	}
 	return m, nil
 }
 
-func (m *Message) setText(field protowire.Number, s string) {
-	switch field {
-	case fieldQueue:
-		m.Queue = s
-	case fieldWaitsFor:
-		m.WaitsFor = s
-	case fieldSuccessor:
-		m.Successor = s
-	case fieldBoundBy:
-		m.BoundBy = s
-	case fieldDeputy:
-		if free := slices.Index(m.Deputies[:], ""); free >= 0 {
-			m.Deputies[free] = s
+func listTexts(field any) []string {
+	switch f := field.(type) {
+	case *string:
+		return []string{*f}
+	case *[deputyCount]string:
+		return f[:]
+	}
+	return nil
+}
+
+func setText(field any, s string) {
+	switch f := field.(type) {
+	case *string:
+		*f = s
+	case *[deputyCount]string:
+		if free := slices.Index(f[:], ""); free >= 0 {
+			f[free] = s
 		}
 	}
 }
 
-func (m *Message) setNumber(field protowire.Number, n int64) {
+// getNumber returns the value of a field that is no text. It is not positive for the zero value.
+func getNumber(field any) int64 {
+	switch f := field.(type) {
+	case *int64:
+		return *f
+	case *bool:
+		return int64(protowire.EncodeBool(*f))
+	case *time.Time:
+		return f.UnixMilli()
+	case inMicroseconds:
+		return f.UnixMicro()
+	case *ProbeResult:
+		return int64(*f)
+	}
+	return 0
+}
+
+func setNumber(field any, n int64) {
 	if n <= 0 {
 		return
 	}
 
-	switch field {
-	case fieldHead:
-		m.Head = time.UnixMilli(n)
-	case fieldSent:
-		m.Sent = time.UnixMicro(n)
-	case fieldOldest:
-		m.Oldest = time.UnixMilli(n)
-	case fieldItems:
-		m.Items = n
-	case fieldBytes:
-		m.Bytes = n
-	case fieldStalled:
-		m.Stalled = true
-	case fieldQuery:
-		m.Query = true
-	case fieldFailing:
-		m.Failing = true
-	case fieldKnowsDeputies:
-		m.KnowsDeputies = true
-	case fieldBound:
-		m.Bound = time.UnixMilli(n)
-	case fieldQuick:
-		m.Quick = time.UnixMilli(n)
-	case fieldReached:
-		m.Reached = time.UnixMilli(n)
-	case fieldSuccessorHead:
-		m.SuccessorHead = time.UnixMilli(n)
-	case fieldActive:
-		m.Active = time.UnixMilli(n)
-	case fieldFailed:
-		m.Failed = time.UnixMilli(n)
-	case fieldStarted:
-		m.Started = time.UnixMilli(n)
-	case fieldClusterStarted:
-		m.ClusterStarted = time.UnixMilli(n)
-	case fieldIsNew:
-		m.IsNew = true
-	case fieldStopped:
-		m.Stopped = true
-	case fieldProbe:
+	switch f := field.(type) {
+	case *int64:
+		*f = n
+	case *bool:
+		*f = true
+	case *time.Time:
+		*f = time.UnixMilli(n)
+	case inMicroseconds:
+		*f.Time = time.UnixMicro(n)
+	case *ProbeResult:
 		if n <= int64(ProbeRejected) {
-			m.Probe = ProbeResult(n)
+			*f = ProbeResult(n)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package order
 
 import (
+	"encoding/hex"
 	"reflect"
 	"testing"
 	"time"
@@ -41,6 +42,14 @@ func TestEveryFieldSurvivesEncoding(t *testing.T) {
 	}
 }
 
+func TestFieldsKeepTheirNumbers(t *testing.T) {
+	b, _ := hex.DecodeString("0a0672656d6f746510e9071882897a20bb172804308080808080a0013a016240014801500158f62ea801076201" +
+		"6368df36700278c83e8001b14688019a4e98018356900101a00101b00101c00108ca010177ba010178ba010179ba01017a")
+	if got, err := Decode(b); err != nil || got != fullMessage {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 func TestDecodeSkipsUnknownFields(t *testing.T) {
 	b := protowire.AppendString(protowire.AppendTag(nil, 90, protowire.BytesType), "new")
 	b = protowire.AppendVarint(protowire.AppendTag(b, 91, protowire.VarintType), 7)
@@ -76,8 +85,8 @@ func TestMessagesAreCompatibleWithReleasedNodes(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add(fullMessage.Encode())
 	f.Add(turn.Encode(turn.Word{Log: "loki", Head: epoch}))
-	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, fieldHead, protowire.VarintType), 1<<63-1))
-	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, fieldSent, protowire.VarintType), 1<<63))
+	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, 2, protowire.VarintType), 1<<63-1))
+	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, 3, protowire.VarintType), 1<<63))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := Decode(b)
 		if err != nil {
