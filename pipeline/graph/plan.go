@@ -239,7 +239,7 @@ func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	name := b.GetBlockName()
 	namespace, rest, _ := strings.Cut(name, ".")
 	hint := p.suggestName(name, func() []string {
-		names := p.listBlockNames()
+		names := slices.Concat(p.listBlockNames(), p.omitted)
 		for s := m; s != nil; s = s.parent {
 			names = slices.AppendSeq(names, maps.Keys(s.declares))
 		}
@@ -247,6 +247,8 @@ func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	})
 
 	switch {
+	case name == "prometheus.exporter.cloudwatch", name == "prometheus.exporter.mongodb":
+		p.errorAtHeader(b, "this build lacks %s; the build divvy-full has it", name)
 	case slices.Contains(p.omitted, name):
 		p.errorAtHeader(b, "this build lacks %s; the standard build, divvy, has it", name)
 	case hint != "":

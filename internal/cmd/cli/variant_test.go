@@ -44,8 +44,13 @@ func TestSlimNamesTheBuildThatHasAComponent(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		want := "this build lacks " + name + "; the standard build, divvy, has it"
+		if name == "prometheus.exporter.cloudwatch" || name == "prometheus.exporter.mongodb" {
+			want = "this build lacks " + name + "; the build divvy-full has it"
+		}
+
 		out, code := executeWith(slim.Variant(), "validate", "--config.format="+format, path)
-		if code != 1 || !strings.Contains(out, "this build lacks "+name+"; the standard build, divvy, has it") {
+		if code != 1 || !strings.Contains(out, want) {
 			t.Errorf("%s: exit code %d: %s", name, code, out)
 		}
 	}

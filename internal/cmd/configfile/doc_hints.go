@@ -2,10 +2,12 @@ package configfile
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/grafana/alloy/syntax/ast"
 
+	"github.com/divvy-collector/divvy/docs"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -18,8 +20,9 @@ func (l Language) FormatDocHints(sources map[string][]byte, err error) string {
 	}
 
 	needsHint := map[string]bool{} // component types without a line so far
+	pages := docs.ListPages("reference/")
 	for _, k := range l.Kinds {
-		needsHint[k.Name] = true
+		needsHint[k.Name] = slices.Contains(pages, "reference/"+k.Name) // an added component has none
 	}
 
 	files := map[string]ast.Body{}

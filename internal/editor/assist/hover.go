@@ -53,7 +53,11 @@ func (r *resolver) describeType(block *outline.Statement) string {
 	}
 
 	text, topic := r.lang.help.DescribeBlock(t.Name)
-	return joinParagraphs(title, text, listNames("Exports", r.listExports(block)), "More: `divvy doc "+topic+"`")
+	exports := listNames("Exports", r.listExports(block))
+	if topic == "" { // an added component
+		return joinParagraphs(title, exports)
+	}
+	return joinParagraphs(title, text, exports, "More: `divvy doc "+topic+"`")
 }
 
 func describeDeclare(declare *outline.Statement) string {
