@@ -63,6 +63,7 @@ type Job struct {
 	IsLog     bool    `json:"log,omitempty"`
 	IsOfPod   bool    `json:"ofPod,omitempty"` // the files are those of pods or containers, and end with them
 	Samples   float64 `json:"samplesPerSecond,omitempty"`
+	Emptied   int     `json:"emptied,omitempty"` // targets that are up, and whose samples are all dropped by rules
 }
 
 // ListJobs returns the jobs of each node. It returns nil unless all nodes report them.
@@ -85,10 +86,20 @@ const reportSeries = 5
 // A jobTable has the sums for each Job without counts.
 type jobTable map[Job]Job
 
-func (t jobTable) add(key Job, health string, samples float64) {
+func (t jobTable) add(key Job, health string) {
 	sum := cmp.Or(t[key], key)
 	sum.add(health, 1)
-	sum.Samples += samples
+	t[key] = sum
+}
+
+func (t jobTable) addTarget(key Job, target *status.Target) {
+	t.add(key, target.Health)
+
+	sum := t[key]
+	sum.Samples += float64(target.Samples+reportSeries) / max(target.Interval, time.Millisecond).Seconds()
+	if target.Health == status.Up && target.Samples > 0 && target.Kept == 0 {
+		sum.Emptied++
+	}
 	t[key] = sum
 }
 
@@ -101,11 +112,11 @@ func (r *Reporter) countJobs() []Job {
 		switch {
 		case !s.IsFile:
 		case s.Open:
-			table.add(key, status.Up, 0)
+			table.add(key, status.Up)
 		case s.IsMissing || s.Err != "":
-			table.add(key, status.Down, 0)
+			table.add(key, status.Down)
 		default:
-			table.add(key, status.Unknown, 0)
+			table.add(key, status.Unknown)
 		}
 	}
 
@@ -136,7 +147,7 @@ func (l *localTargets) countOwned() jobTable {
 	table := jobTable{}
 	for _, t := range owned {
 		key := Job{Name: NameJob(t), App: apps[rowKey{component: t.Component, key: t.Key}], Component: t.Component}
-		table.add(key, t.Health, float64(t.Samples+reportSeries)/max(t.Interval, time.Millisecond).Seconds())
+		table.addTarget(key, t)
 	}
 	return table
 }

@@ -26,6 +26,8 @@ func (c *comparison) sumJobs(f *report.Fleet) map[report.Job]report.Counts {
 	}
 
 	for _, j := range slices.DeleteFunc(f.ListJobs(), c.isRemovedJob) {
+		j.Up -= j.Emptied
+
 		if j.Name != "" && !j.IsOfPod && !isInForeach(j.Name) {
 			add(report.Job{Name: c.findName(j.Name), IsLog: j.IsLog}, j.Counts) // by default, a job is named after its component
 		}
@@ -62,7 +64,8 @@ func (c *comparison) listLostJobs() (list []report.Problem, pending []string) {
 		switch {
 		case !hasWorked || now.Up > 0:
 		case now.Unknown == 0:
-			list = append(list, report.NewLostJobProblem(key, describeLoss(key, old.Up+old.Unknown)))
+			isEmptied := exists && now.Down == 0
+			list = append(list, report.NewLostJobProblem(key, describeLoss(key, old.Up+old.Unknown, isEmptied)))
 		case !key.IsLog && c.measureAge() < maxFirstScrape:
 			pending = append(pending, cmp.Or(key.Name, key.App))
 		}
@@ -72,18 +75,21 @@ func (c *comparison) listLostJobs() (list []report.Problem, pending []string) {
 	return list, pending
 }
 
-func describeLoss(key report.Job, before int) string {
+func describeLoss(key report.Job, before int, isEmptied bool) string {
 	subject := cmp.Or(key.App, "it")
 	if key.Name != "" {
 		subject = "job " + key.Name
 	}
 
-	item := "healthy target"
-	if key.IsLog {
-		item = "file"
+	loss := "has no healthy target left"
+	switch {
+	case key.IsLog:
+		loss = "has no file left"
+	case isEmptied:
+		loss = "loses all samples of its targets to relabelling rules"
 	}
-	return fmt.Sprintf("%s has no %s left (%d in the baseline); if that is intended, pass --expect-removed=%s",
-		subject, item, before, cmp.Or(key.Name, key.App, key.Component))
+	return fmt.Sprintf("%s %s (%d in the baseline); if that is intended, pass --expect-removed=%s",
+		subject, loss, before, cmp.Or(key.Name, key.App, key.Component))
 }
 
 // removalFactor allows for a writer with two endpoints, and for the error of the rates.

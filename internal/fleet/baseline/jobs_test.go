@@ -26,6 +26,8 @@ func TestVanishedJobsAndNewReasonsFail(t *testing.T) {
 	f("", "scrape.all", "operator.all")
 	f("", `"cron"`, `"web"`) // its pod has ended
 	f("warning job-lost", `"web"`, `"cron"`)
+	f("", `"up": 8`, `"up": 8, "emptied": 7`)
+	f("warning job-lost", `"up": 8`, `"up": 8, "emptied": 8`)
 	f("pending shop", `"up": 8`, `"unknown": 8`)
 	f("warning job-lost", `"shop"`, `"pods"`)
 	f("warning job-lost", "eu/cart", "eu/mail")
