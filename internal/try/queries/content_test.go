@@ -89,6 +89,7 @@ func TestUnreadContentMakesAllMetricsUnknown(t *testing.T) {
 	f("f", "values: |\n  dashboards:\n    default: {d: {url: x}}", "a URL")
 	f("f", "dashboards: {default: {d: {file: d.json}}}", "d.json is not among")
 	f("f.yaml", "{{ if .on }}\nkind: GrafanaDashboard\n{{ end }}", "render")
+	f("f.yaml", `groups: [{name: a, rules: [{record: b, expr: "sum(cut_met`, "unexpected end of stream")
 	f("f.libsonnet", "import 'mixin.libsonnet'", "Jsonnet")
 	f("f.json", "version https://git-lfs.github.com/spec/v1", "Git LFS")
 

@@ -114,8 +114,9 @@ func (f *File) addInvalidText(text string, p part, err error) {
 		problem += ": " + reason
 	}
 
-	// A README may show the same fields as an example.
-	if hasDataExtension(p.name) && opaqueField.MatchString(text) {
+	// A README may show the same fields as an example, or have a single quotation mark.
+	isCutOff := strings.HasSuffix(err.Error(), "found unexpected end of stream")
+	if hasDataExtension(p.name) && (isCutOff || opaqueField.MatchString(text)) {
 		f.addMissing(p.entry, problem+"; render or correct it")
 		return
 	}

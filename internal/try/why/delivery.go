@@ -129,6 +129,8 @@ func judgeLosses(e status.Endpoint, findings []accounting.Finding, item labels.L
 		case f.Example == "" && !strings.Contains(f.Response, "{"):
 			outcome = trail.Unknown
 			text = fmt.Sprintf("the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
+		case outcome == "" && f.Example == "": // the response names only the first of the rejected items
+			text = "sent without a known error, but it may be among the data that the receiver rejects: " + reason
 		case outcome == "":
 			text = "sent without a known error; the receiver rejects other data, which divvy fleet status names"
 		}

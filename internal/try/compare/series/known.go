@@ -19,7 +19,7 @@ func findExporterLink(kind compare.Kind, name string, s *summary, isEmbedded boo
 		return ""
 	}
 
-	hasNewLabel := kind == compare.Label && (name == "rotational" || name == "serialnumber")
+	hasNewLabel := kind == compare.Label && slices.Contains([]string{"device_error", "rotational", "serialnumber"}, name)
 	isNew := kind == compare.Additional || (kind == compare.Value && name == "scrape_samples_scraped")
 	if hasNewLabel || isNew || strings.HasSuffix(s.name(), "_exporter_build_info") {
 		return exportersLink
@@ -40,7 +40,7 @@ var collectorReports = []string{"scrape_duration_seconds", "scrape_series_added"
 // dependsOnProcess reports whether two correct collectors have different values for s.
 func dependsOnProcess(s *summary, isEmbedded bool) bool {
 	isOfScrape := slices.Contains(collectorReports, s.name())
-	isOfRuntime := isEmbedded && hasAnyPrefix(s.name(), "go_", "process_", "promhttp_")
+	isOfRuntime := isEmbedded && hasAnyPrefix(s.name(), "go_", "process_", "promhttp_", "node_memory_") // a trial takes memory
 	isOfStages := strings.HasPrefix(s.name(), "loki_process_custom_")
 	return isOfScrape || isOfRuntime || isOfStages || isAggregate(s.labels)
 }

@@ -282,6 +282,7 @@ func TestOnlyLossesOfEmbeddedExportersFail(t *testing.T) {
 
 	embedded := compare.Target{Labels: parseLabels("job=j"), IsEmbedded: true}
 	f(embedded, "up a", "up", "1 additional a "+exportersLink, compare.Equal)
+	f(embedded, "up a{device_error=denied}", "up a", "1 label device_error "+exportersLink, compare.Equal)
 	f(embedded, "up", "up a", "1 missing a", compare.Different)
 	f(compare.Target{Labels: parseLabels("job=j"), IsLeftOut: true}, "up", "up a", "", compare.Inconclusive)
 }
