@@ -7,6 +7,7 @@ import (
 
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter"
+	"golang.org/x/sync/singleflight"
 )
 
 // An OnDemandFactory creates exporters that start with the first data of their signal. An exporter may
@@ -26,6 +27,7 @@ func addOnDemand[E component.Component, D any](
 	consume func(E, context.Context, D) error,
 ) func(context.Context, D) error {
 	d := &onDemand{create: func() (component.Component, error) { return create(context.Background(), s, cfg) }}
+	d.ctx, d.cancel = context.WithCancel(context.Background())
 
 	var err error
 	d.part, err = d.create()
@@ -46,8 +48,12 @@ func addOnDemand[E component.Component, D any](
 type onDemand struct {
 	create func() (component.Component, error)
 	host   component.Host
+	starts singleflight.Group
 
-	mu        sync.Mutex          // serialises the starts
+	ctx    context.Context // of the starts; some exporters keep it
+	cancel func()
+
+	mu        sync.Mutex          // held during a start, so that Shutdown waits for it
 	part      component.Component // nil after a failed start, because a part cannot start twice
 	isStarted bool
 }
@@ -57,11 +63,21 @@ func (d *onDemand) Start(_ context.Context, host component.Host) error {
 	return nil
 }
 
-func (d *onDemand) ensureStarted(ctx context.Context) (component.Component, error) {
+// ensureStarted returns when ctx is done, even if the start hangs. A handover waits for all requests.
+func (d *onDemand) ensureStarted(ctx context.Context) (any, error) {
+	select {
+	case r := <-d.starts.DoChan("", d.startOnce):
+		return r.Val, r.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (d *onDemand) startOnce() (any, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.isStarted {
-		return d.part, nil
+	if d.isStarted || d.ctx.Err() != nil {
+		return d.part, d.ctx.Err()
 	}
 
 	if d.part == nil {
@@ -72,13 +88,8 @@ func (d *onDemand) ensureStarted(ctx context.Context) (component.Component, erro
 		d.part = part
 	}
 
-	// Some exporters keep this context, so the request may cancel it only during the start.
-	startCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	detach := context.AfterFunc(ctx, cancel)
-	defer detach()
-
-	if err := startPart(startCtx, d.part, d.host); err != nil {
-		_ = d.part.Shutdown(ctx) // it has no data to lose
+	if err := startPart(d.ctx, d.part, d.host); err != nil {
+		_ = d.part.Shutdown(d.ctx) // it has no data to lose
 		d.part = nil
 		return nil, err
 	}
@@ -88,6 +99,8 @@ func (d *onDemand) ensureStarted(ctx context.Context) (component.Component, erro
 }
 
 func (d *onDemand) Shutdown(ctx context.Context) error {
+	d.cancel()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.part == nil {
