@@ -85,8 +85,13 @@ func (p *tab) setDisplayMode(mode displayMode) {
 		emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}))
 }
 
-// handleEvent records the page's errors, warnings and external requests.
+// handleEvent records the page's errors, warnings and external requests until the test function
+// returns. The cleanup then kills the nodes, which fails any refresh of a page that is still open.
 func (p *tab) handleEvent(event any) {
+	if p.t.Context().Err() != nil {
+		return
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch e := event.(type) {
