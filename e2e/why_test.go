@@ -168,6 +168,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("not exposed", "not with these labels", `paths{job="wide",id="77"}`)
 	f("not exposed", "not on its page", `orders{job="empty"}`)
 	f("lost", "series_limit", `paths{job="wide",id="29"}`)
+	f("sent", "other samples of the metric are lost", `paths{job="wide",id="0"}`)
 	f("dropped", at("drop rule")+"rule 2", `debug_calls{job="shop"}`)
 	f("dropped", "forwards to no component", `orders{job="unwired"}`)
 	f("renamed", "(?s)"+at("rename rule")+".*new_name{", `old_name{job="shop"}`)

@@ -76,10 +76,12 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	case !s.wanted.Matches(i.labels):
 		i.Outcome = trail.Renamed
 		i = i.with(at, "the query does not match these labels")
-	case i.loss != "" && (names(i.loss, i.labels) || !s.isActive(c.ID, i.labels)):
+	case i.loss != "" && (!s.isActive(c.ID, i.labels) || i.mayCollide && names(i.loss, i.labels)):
 		i.Steps = i.Steps[:2] // up to its source
 		s.end(trail.Lost, i.with(i.Steps[1], "samples are lost: %s", i.loss))
 		return
+	case names(i.loss, i.labels): // series_limit, for example, keeps the older series of a metric
+		i = i.with(at, "the writer has this series, but other samples of the metric are lost: %s", i.loss)
 	}
 
 	outcome, text := judgeQueue(endpoints[n], tenant)

@@ -160,6 +160,7 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	for _, f := range s.Status.Findings {
 		if f.Kind == accounting.Fails && f.Unit == accounting.Samples && f.Endpoint == report.NameJob(&t) {
 			i.loss = f.Reason
+			i.mayCollide = f.Component != t.Component
 		}
 	}
 

@@ -99,6 +99,7 @@ type item struct {
 	isGuess     bool   // it lacks the labels of the query, unless a later step adds them
 	isUncertain bool   // a component may have changed the labels, so later rules are not tried
 	loss        string // why the scrapes of its job lose samples
+	mayCollide  bool   // the loss is that of a later rule, which gives several series the same labels
 }
 
 func newItem(lset labels.Labels, evidence trail.Evidence) item {
