@@ -57,6 +57,7 @@ var exceptions = map[string]exception{
 	"configtls.TPMConfig.auth":                      {typ: secretType},
 	"configtls.TPMConfig.owner_auth":                {typ: secretType},
 	"configgrpc.ClientConfig.endpoint":              {convert: checkGRPCEndpoint},
+	"configgrpc.ClientConfig.compression":           {convert: requireOneOf("", "none", "gzip", "snappy", "zstd")},
 	"confignet.AddrConfig.endpoint":                 {convert: requirePort},
 	"confignet.TCPAddrConfig.endpoint":              {convert: requirePort},
 	"confighttp.ClientConfig.endpoint":              {convert: checkURL},
