@@ -1,17 +1,11 @@
 package finders
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -100,26 +94,10 @@ func TestProviderRepairsResponsesOfAWS(t *testing.T) {
 	}
 }
 
-// The discoverer has a data race if it reads both types of cache at the same time.
-func TestElastiCacheTypesAreRefreshedInTurn(t *testing.T) {
+func TestElastiCacheFindsBothTypesOfCache(t *testing.T) {
 	isolateCloudClients(t)
-	server := startElastiCache(t).server
-	var mu sync.Mutex
-	var operations []string
-	recorder := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		mu.Lock()
-		operations = append(operations, regexp.MustCompile(`Describe\w+`).FindAllString(string(body), 1)...)
-		mu.Unlock()
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		server.ServeHTTP(w, r)
-	}))
-	defer recorder.Close()
-	r := newRegistry(t, server, parseConfig[AWS](t, server, `role = "elasticache"; region = "eu-west-1"; access_key = "a"; secret_key = "s"; endpoint = "`+recorder.URL+`"`))
+	r := startElastiCache(t)
 
-	if got := slices.Compact(operations); !slices.Equal(got, []string{"DescribeCacheClusters", "DescribeServerlessCaches"}) {
-		t.Errorf("the order of the requests is %v", got)
-	}
 	found := map[model.LabelValue]bool{}
 	for _, target := range r.groups[0].Targets {
 		found[target["__meta_elasticache_deployment_option"]] = true

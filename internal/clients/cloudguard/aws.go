@@ -71,9 +71,6 @@ func wrapOperations(client reflect.Value) {
 		operation := getField(operations, field.Name)
 		original := reflect.ValueOf(operation.Interface())
 		operation.Set(reflect.MakeFunc(field.Type, func(args []reflect.Value) []reflect.Value {
-			if output := field.Type.Out(0); args[0].Interface().(context.Context).Value(skippedOutputKey{}) == output.String() {
-				return []reflect.Value{reflect.New(output.Elem()), reflect.Zero(field.Type.Out(1))}
-			}
 			results := original.CallSlice(args)
 			if results[1].IsNil() {
 				repairOutput(args[1].Elem(), results[0].Elem())

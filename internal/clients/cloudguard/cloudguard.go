@@ -25,9 +25,7 @@ func Install(discoverer any) {
 	case "aws.ECSDiscovery":
 		wrap = func(next refreshFunc) refreshFunc { return restoreTaskGroups(guardAWS(getField(d, "ecs"), next)) }
 	case "aws.ElasticacheDiscovery":
-		wrap = func(next refreshFunc) refreshFunc {
-			return separateCacheTypes(guardAWS(getField(d, "elasticacheClient"), next))
-		}
+		wrap = func(next refreshFunc) refreshFunc { return guardAWS(getField(d, "elasticacheClient"), next) }
 	case "aws.MSKDiscovery":
 		wrap = func(next refreshFunc) refreshFunc { return guardAWS(getField(d, "msk"), next) }
 	case "azure.Discovery":
