@@ -1,15 +1,19 @@
 package remote
 
 import (
+	"math"
 	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/prometheus/model/value"
+
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/testkit/receivers"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -115,4 +119,31 @@ func TestConflictIsLostUnlessAPeerHasMadeTheSameScrape(t *testing.T) {
 	f(Message2, true, 0)
 	f(Message1, false, 1)
 	f(Message2, false, 1)
+}
+
+// A pod is replaced, and another node scrapes its successor, which has the same labels.
+func TestOvertakenStalenessMarkerIsNotLost(t *testing.T) {
+	f := func(message string, v float64, want int64) {
+		t.Helper()
+		counted, _ := countLost(t, func(c *Config) { c.Endpoints[0].Message = message }, func(h *history) {
+			time.Sleep(10 * time.Second)
+			h.writeAhead(0)
+
+			handle := h.rig.Resolve(seriesLabels(0), nil)
+			late := telemetry.Sample{Handle: handle, T: time.Now().Add(-time.Second).UnixMilli(), V: v}
+			if err := h.rig.Append(&telemetry.Batch{Epoch: h.rig.Epoch(), Samples: []telemetry.Sample{late}}); err != nil {
+				h.t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		})
+		if counted != want {
+			t.Errorf("%s, value %v: %d samples count as lost, want %d", message, v, counted, want)
+		}
+	}
+
+	marker := math.Float64frombits(value.StaleNaN)
+	f(Message1, marker, 0)
+	f(Message2, marker, 0)
+	f(Message1, math.NaN(), 1)
+	f(Message2, 1, 1)
 }

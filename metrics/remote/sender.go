@@ -80,9 +80,13 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	a.Conflict = isConflict(resp.Text, blame)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 
-	if mayBeDuplicate(resp.Text, blame) && (try.Resent || resp.Repeated || e.MayBeDoubled(findOldest(recs))) {
+	switch {
+	case !mayBeDuplicate(resp.Text, blame):
+	case try.Resent || resp.Repeated || e.MayBeDoubled(findOldest(recs)):
 		a.Code = deliver.DoubledReason
 		e.noteDuplicates(ctx)
+	case beginsWithMarkers(r.Record, findOldest(recs)):
+		a.Code = deliver.DoubledReason
 	}
 
 	var rejected wire.Counts
@@ -112,6 +116,14 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 func findOldest(recs []queue.Record) time.Time {
 	oldest := slices.MinFunc(recs, func(a, b queue.Record) int { return cmp.Compare(a.MinTime, b.MinTime) })
 	return time.UnixMilli(oldest.MinTime)
+}
+
+// beginsWithMarkers reports whether the oldest samples of r are all staleness markers. Those of a removed
+// target are late, so a target with the same labels on another node may have continued its series.
+func beginsWithMarkers(r wire.Record, oldest time.Time) bool {
+	list, _ := wire.Cut(r.Kind, r.Body) // empty after an error
+	list = slices.DeleteFunc(list, func(s wire.Series) bool { return s.Newest() > oldest.UnixMilli() })
+	return len(list) > 0 && !slices.ContainsFunc(list, func(s wire.Series) bool { return !s.IsStale() })
 }
 
 // noteDuplicates makes the status list that the receiver has rejected samples which it may already have.

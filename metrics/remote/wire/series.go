@@ -1,12 +1,14 @@
 package wire
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/internal/base/protofield"
@@ -160,6 +162,19 @@ func (s Series) Newest() int64 {
 		newest = max(newest, readVarintField(value, field))
 	})
 	return newest
+}
+
+// IsStale reports whether the last float sample of s is a staleness marker.
+func (s Series) IsStale() (isStale bool) {
+	marker := appendDouble([]byte{makeTag(1, wireFixed)}, math.Float64frombits(value.StaleNaN))
+	samples, _, _ := fieldNumbers(s.Kind)
+
+	eachField(s.encoded, func(num protowire.Number, sample []byte) {
+		if num == samples {
+			isStale = bytes.Contains(sample, marker)
+		}
+	})
+	return isStale
 }
 
 // readVarintField returns the value of an integer field of msg, or 0 if it is absent.
