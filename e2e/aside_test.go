@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
@@ -215,7 +216,9 @@ func (c *cluster) checkSlotsAndSamples(from time.Time) {
 	c.checkSlotStats("all", c.collectSlotStats(from, time.Now(), anyScrape))
 	c.checkSampleGaps(from, slotInterval+slotLate)
 	for target, times := range c.listDownTimes() {
-		if last := slices.MaxFunc(times, time.Time.Compare); last.After(from) {
+		// A scrape that begins a few milliseconds late has that time in place of its slot's.
+		last := slices.MaxFunc(times, time.Time.Compare).Truncate(owner.Tick(slotInterval))
+		if last.After(from) {
 			c.t.Errorf("%s has up = 0 at %s, after the takeover at %s", target, last, from)
 		}
 	}
