@@ -23,7 +23,11 @@ type victoriaLogs struct {
 	l    *logFixture
 	url  string // of VictoriaLogs itself
 	down atomic.Bool
+	slow atomic.Bool // the next response is late
 }
+
+// lateResponse is after the time at which a request to Loki is repeated, and before its timeout.
+const lateResponse = 6 * time.Second
 
 // startVictoriaLogs runs VictoriaLogs until the test ends, behind port 23200 of the fixture.
 func startVictoriaLogs(l *logFixture) *victoriaLogs {
@@ -44,6 +48,12 @@ func startVictoriaLogs(l *logFixture) *victoriaLogs {
 	l.must(err)
 	proxy := httputil.NewSingleHostReverseProxy(to)
 	proxy.Transport = directTransport
+	proxy.ModifyResponse = func(*http.Response) error {
+		if v.slow.Swap(false) {
+			<-time.After(lateResponse)
+		}
+		return nil
+	}
 	server := l.serve(l.host+":23200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if v.down.Load() {
 			http.Error(w, "away", http.StatusServiceUnavailable)
@@ -116,5 +126,36 @@ func TestKillsInABacklogRepeatNoLine(t *testing.T) {
 	l.stop()
 	if stored, different := v.countLines(); stored != files*lines || different != files*lines {
 		t.Errorf("%d lines are stored, %d different ones; want %d", stored, different, files*lines)
+	}
+}
+
+func TestLateResponseOfVictoriaLogsRepeatsNoLine(t *testing.T) {
+	t.Parallel()
+	l := newLogFixture(t, loki.Config{})
+	v := startVictoriaLogs(l)
+	l.configureTailing("*.log", "", "")
+	config, err := os.ReadFile(l.divvy.path("config.alloy"))
+	l.must(err)
+	l.configure(strings.Replace(string(config), ":23100/loki", ":23200/insert/loki", 1))
+
+	// Each line waits for the response to the one before it.
+	deliver := func(n int) {
+		l.appendToFile("app.log", fmt.Sprintf("line %d\n", n))
+		l.waitUntil(time.Minute, "the line is stored", func() bool {
+			l.wait(200 * time.Millisecond)
+			_, different := v.countLines()
+			return different == n
+		})
+	}
+
+	l.appendToFile("app.log", "")
+	l.start()
+	deliver(1)
+	v.slow.Store(true)
+	deliver(2)
+	deliver(3)
+
+	if stored, _ := v.countLines(); stored != 3 {
+		t.Errorf("%d lines are stored; want 3", stored)
 	}
 }

@@ -2,6 +2,7 @@ package push
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,8 @@ func buildSettings(c Endpoint) writer.Settings {
 		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
+
+		StoresRepeats: strings.Contains(c.URL, "/insert/loki/"), // the route of VictoriaLogs
 	}
 }
 

@@ -111,6 +111,10 @@ type Settings struct {
 	HTTP     *httpsend.Config // nil: the Protocol has a client of its own
 	Order    order.Policy
 
+	// StoresRepeats is true if the receiver would store a repeated item twice. A slow request is then not
+	// repeated before its timeout.
+	StoresRepeats bool
+
 	// BatchWait is the longest time for which the records of a tenant wait for a full request.
 	BatchWait time.Duration
 
