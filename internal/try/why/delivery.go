@@ -65,6 +65,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	}
 	i = i.with(at, "%s to %s", formatLabels(i.labels), destination)
 
+	hasCollided := i.mayCollide && names(i.loss, i.labels)
 	switch {
 	case i.Outcome != trail.Sent:
 	case i.isUncertain:
@@ -76,7 +77,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	case !s.wanted.Matches(i.labels):
 		i.Outcome = trail.Renamed
 		i = i.with(at, "the query does not match these labels")
-	case i.loss != "" && (!s.isActive(c.ID, i.labels) || i.mayCollide && names(i.loss, i.labels)):
+	case i.loss != "" && (hasCollided || !s.isActive(c.ID, i.labels)):
 		i.Steps = i.Steps[:2] // up to its source
 		s.end(trail.Lost, i.with(i.Steps[1], "samples are lost: %s", i.loss))
 		return
