@@ -85,7 +85,7 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	case try.Resent || resp.Repeated || e.MayBeDoubled(findOldest(recs)):
 		a.Code = deliver.DoubledReason
 		e.noteDuplicates(ctx)
-	case beginsWithMarkers(r.Record, findOldest(recs)):
+	case hasOnlyStalenessMarkers(r.Record):
 		a.Code = deliver.DoubledReason
 	}
 
@@ -118,11 +118,10 @@ func findOldest(recs []queue.Record) time.Time {
 	return time.UnixMilli(oldest.MinTime)
 }
 
-// beginsWithMarkers reports whether the oldest samples of r are all staleness markers. Those of a removed
-// target are late, so a target with the same labels on another node may have continued its series.
-func beginsWithMarkers(r wire.Record, oldest time.Time) bool {
+// hasOnlyStalenessMarkers reports whether a conflict of r loses nothing. The markers of a removed target
+// are late, so a target with the same labels on another node may have continued its series.
+func hasOnlyStalenessMarkers(r wire.Record) bool {
 	list, _ := wire.Cut(r.Kind, r.Body) // empty after an error
-	list = slices.DeleteFunc(list, func(s wire.Series) bool { return s.Newest() > oldest.UnixMilli() })
 	return len(list) > 0 && !slices.ContainsFunc(list, func(s wire.Series) bool { return !s.IsStale() })
 }
 
