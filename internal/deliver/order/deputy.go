@@ -22,6 +22,10 @@ const (
 	// progressInterval is the least time between two messages to or from a deputy that only report progress.
 	progressInterval = 500 * time.Millisecond
 
+	// overloadedProgressInterval replaces it in an overloaded cluster. Otherwise the deputies starve and count as
+	// dead, and each such change adds barriers. It is half of barrierStep, so that backlogs still shrink.
+	overloadedProgressInterval = 2 * time.Second
+
 	// relayCandidates is the number of further peers that a stalled queue asks for a route.
 	relayCandidates = 5
 )
@@ -111,14 +115,17 @@ func (t *Tracker) applyBounds(plan *Plan, l Local, now time.Time) {
 }
 
 // isBoundDue reports whether all nodes need the bound in m.
-func (t *Tracker) isBoundDue(m Message, p Policy) bool {
+func (t *Tracker) isBoundDue(m Message, l Local) bool {
 	last := t.spread
 	elapsed := m.Sent.Sub(last.Sent).Abs()
+	hasAdvanced := !last.Bound.IsZero() && m.Bound.After(last.Bound)
 
 	switch {
 	case m.Bound.Equal(last.Bound):
 		return !m.Bound.IsZero() && elapsed >= heartbeat
-	case p.Strict, m.Bound.Sub(last.Bound).Abs() > p.Window/12:
+	case l.IsOverloaded && hasAdvanced && elapsed < overloadedProgressInterval:
+		return false
+	case l.Strict, m.Bound.Sub(last.Bound).Abs() > l.Window/12:
 		return elapsed >= progressInterval
 	}
 	return elapsed >= heartbeat

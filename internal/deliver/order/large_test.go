@@ -142,3 +142,34 @@ func TestAnOlderVersionGetsAllHeadsOfALargeCluster(t *testing.T) {
 		t.Errorf("the head goes to %v; want the deputies and p50", got)
 	}
 }
+
+func TestAnOverloadedDeputyDelaysOnlyProgress(t *testing.T) {
+	f := func(isOverloaded bool, step time.Duration, want int) {
+		t.Helper()
+		c := newLargeCluster()
+		c.run(3)
+
+		name := c.plans["p00"].Message.Deputies[0]
+		deputy, l := c.trackers[name], *c.queues[name]
+		l.IsOverloaded = isOverloaded
+
+		broadcasts := 0
+		m := c.plans["p00"].Message
+		for range 16 {
+			m.Sent = m.Sent.Add(progressInterval)
+			m.Head = m.Head.Add(step)
+			deputy.Receive("p00", m, m.Sent)
+
+			if len(deputy.Update(l, m.Sent).SendTo) == len(l.Peers) {
+				broadcasts++
+			}
+		}
+		if broadcasts != want {
+			t.Errorf("overloaded %t, step %s: %d broadcasts in 8 s; want %d", isOverloaded, step, broadcasts, want)
+		}
+	}
+
+	f(false, time.Microsecond, 16)
+	f(true, time.Microsecond, 4)
+	f(true, -time.Microsecond, 16) // peers could overtake the older records
+}

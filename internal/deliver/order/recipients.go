@@ -113,7 +113,7 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 	t.notified = audience
 	t.replies = nil
 
-	if t.isBoundDue(m, l.Policy) {
+	if t.isBoundDue(m, l) {
 		t.spread = m
 		return everyone
 	}

@@ -34,6 +34,11 @@ const (
 	// plan therefore serves the messages of batchInterval. That is well below order.FreshFailure.
 	maxUnbatchedPeers = 15
 	batchInterval     = 25 * time.Millisecond
+
+	// With deputies, progress is reported only twice a second, and waking more often would nearly double
+	// the CPU time of an idle node.
+	largeBusyUpdateInterval = 250 * time.Millisecond
+	largeBatchInterval      = 100 * time.Millisecond
 )
 
 // A coordinator executes the plans of an order.Tracker for one queue. The coordinator of the main
@@ -46,7 +51,7 @@ type coordinator struct {
 	wake    chan struct{}
 	heads   savedHeads
 
-	isBatching atomic.Bool // the latest plan had more than maxUnbatchedPeers
+	peers atomic.Int64 // their number in the latest plan
 
 	mu       sync.Mutex
 	tracker  *order.Tracker
@@ -156,16 +161,28 @@ func (c *coordinator) run(ctx context.Context) {
 			})
 		}
 
+		busyInterval, pause := choosePace(c.peers.Load())
 		if plan.Busy {
-			timer.Reset(busyUpdateInterval)
+			timer.Reset(busyInterval)
 		} else {
 			timer.Reset(updateInterval)
 		}
 
-		if c.isBatching.Load() && !backoff.Sleep(ctx, batchInterval) {
+		if pause > 0 && !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}
+}
+
+// choosePace returns the longest time between two plans of a busy queue, and the shortest between any two.
+func choosePace(peers int64) (busyInterval, pause time.Duration) {
+	switch {
+	case peers > order.MaxDirectPeers:
+		return largeBusyUpdateInterval, largeBatchInterval
+	case peers > maxUnbatchedPeers:
+		return busyUpdateInterval, batchInterval
+	}
+	return busyUpdateInterval, 0
 }
 
 // takePendingWork returns the latest plan, the recipients of its message, and whether a probe is due.
@@ -270,7 +287,7 @@ func (c *coordinator) updatePlan() {
 	plan := c.tracker.Update(local, now)
 	applyLimits(&plan, local, queues, heads)
 	c.limitUpdates(&plan, local.Head, now)
-	c.isBatching.Store(len(local.Peers) > maxUnbatchedPeers)
+	c.peers.Store(int64(len(local.Peers)))
 
 	// The successor in the last message may not have been sent yet.
 	if plan.Message.Successor == "" {
