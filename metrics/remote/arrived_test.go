@@ -20,8 +20,13 @@ import (
 // countLost plays a history against a model of Prometheus. It returns the samples that count as lost, and
 // those that the receiver lacks although it would have accepted them.
 func countLost(t *testing.T, edit func(*Config), play func(*history)) (counted int64, missing int) {
+	return countLostAt(t, receivers.Prometheus, edit, play)
+}
+
+// countLostAt is like countLost for any kind of receiver.
+func countLostAt(t *testing.T, kind receivers.Kind, edit func(*Config), play func(*history)) (counted int64, missing int) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &history{t: t, model: receivers.New(receivers.Config{Kind: receivers.Prometheus}), disk: vfs.NewMem(), edit: edit}
+		h := &history{t: t, model: receivers.New(receivers.Config{Kind: kind}), disk: vfs.NewMem(), edit: edit}
 		h.start()
 		h.scrapeFor(2)
 		play(h)
@@ -146,4 +151,34 @@ func TestOvertakenStalenessMarkerIsNotLost(t *testing.T) {
 	f(Message2, marker, 0)
 	f(Message1, math.NaN(), 1)
 	f(Message2, 1, 1)
+}
+
+// These receivers store the valid part of a request, so no search separates the marker from other samples.
+func TestOvertakenStalenessMarkerAmongOtherSamplesIsNotLost(t *testing.T) {
+	f := func(kind receivers.Kind, overtaken, other float64, want int64) {
+		t.Helper()
+		counted, _ := countLostAt(t, kind, func(*Config) {}, func(h *history) {
+			time.Sleep(10 * time.Second)
+			h.writeAhead(0)
+
+			now := time.Now().UnixMilli()
+			samples := []telemetry.Sample{
+				{Handle: h.rig.Resolve(seriesLabels(0), nil), T: now - 1234, V: overtaken},
+				{Handle: h.rig.Resolve(seriesLabels(1), nil), T: now, V: other},
+			}
+			if err := h.rig.Append(&telemetry.Batch{Epoch: h.rig.Epoch(), Samples: samples}); err != nil {
+				h.t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		})
+		if counted != want {
+			t.Errorf("%s, value %v: %d samples count as lost, want %d", kind.Name, overtaken, counted, want)
+		}
+	}
+
+	marker := math.Float64frombits(value.StaleNaN)
+	for _, kind := range []receivers.Kind{receivers.Mimir, receivers.Cortex} {
+		f(kind, marker, 1, 0)
+		f(kind, 1, marker, 1)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/limit"
@@ -120,6 +121,21 @@ func isConflict(text string, blame deliver.Blame) bool {
 func mayBeDuplicate(text string, blame deliver.Blame) bool {
 	isOfExemplar := blame == deliver.OfValue && strings.Contains(text, "out of order exemplar")
 	return isOfExemplar || (blame != deliver.TooOld && isConflict(text, blame))
+}
+
+// rejectedTime matches the time of the first rejected sample in the texts of Mimir and Cortex.
+var rejectedTime = regexp.MustCompile(`timestamp[ =](\d{4}-[\d-]+T[\d:.]+Z)`)
+
+// isAboutStalenessMarkers reports whether a conflict of r loses nothing. The markers of a removed target
+// are late, so a target with the same labels on another node may have continued its series.
+func isAboutStalenessMarkers(text string, r wire.Record) bool {
+	list, _ := wire.Cut(r.Kind, r.Body) // empty after an error
+
+	if match := rejectedTime.FindStringSubmatch(text); match != nil {
+		at, _ := time.Parse(time.RFC3339, match[1]) // no sample has the zero time
+		list = slices.DeleteFunc(list, func(s wire.Series) bool { return s.Newest() != at.UnixMilli() })
+	}
+	return len(list) > 0 && !slices.ContainsFunc(list, func(s wire.Series) bool { return !s.IsStale() })
 }
 
 // partialTexts occur in errors after which the receiver has stored the rest of the request. Each was

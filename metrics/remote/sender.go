@@ -85,7 +85,7 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	case try.Resent || resp.Repeated || e.MayBeDoubled(findOldest(recs)):
 		a.Code = deliver.DoubledReason
 		e.noteDuplicates(ctx)
-	case hasOnlyStalenessMarkers(r.Record):
+	case isAboutStalenessMarkers(resp.Text, r.Record):
 		a.Code = deliver.DoubledReason
 	}
 
@@ -116,13 +116,6 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 func findOldest(recs []queue.Record) time.Time {
 	oldest := slices.MinFunc(recs, func(a, b queue.Record) int { return cmp.Compare(a.MinTime, b.MinTime) })
 	return time.UnixMilli(oldest.MinTime)
-}
-
-// hasOnlyStalenessMarkers reports whether a conflict of r loses nothing. The markers of a removed target
-// are late, so a target with the same labels on another node may have continued its series.
-func hasOnlyStalenessMarkers(r wire.Record) bool {
-	list, _ := wire.Cut(r.Kind, r.Body) // empty after an error
-	return len(list) > 0 && !slices.ContainsFunc(list, func(s wire.Series) bool { return !s.IsStale() })
 }
 
 // noteDuplicates makes the status list that the receiver has rejected samples which it may already have.
