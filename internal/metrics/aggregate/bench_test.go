@@ -103,7 +103,7 @@ func (f *benchFleet) advance(r *runner) {
 			r.node.Complete(f.now, request, response, err)
 		}
 		if plan.MustSave {
-			wire.EncodeFileChunks(0, r.node.ListStates())
+			wire.EncodeFile(0, r.node.ListStates())
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (s *storage) writeHandover(parts []wire.Part) {
 
 	header, err := s.formatHandoverHeader()
 	if err == nil {
-		chunks := append([][]byte{header}, wire.EncodeFileChunks(time.Now().UnixMilli(), parts)...)
+		chunks := append([][]byte{header}, wire.EncodeFile(time.Now().UnixMilli(), parts)...)
 		err = atomicfile.Write(s.disk, s.handoverName(), chunks...)
 	}
 	if err != nil {

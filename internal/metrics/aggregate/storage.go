@@ -151,7 +151,7 @@ func (s *storage) write(parts []wire.Part, mustSync bool) {
 	if mustSync {
 		write = atomicfile.Write
 	}
-	chunks := wire.EncodeFileChunks(time.Now().UnixMilli(), parts)
+	chunks := wire.EncodeFile(time.Now().UnixMilli(), parts)
 	err := s.disk.MkdirAll(filepath.Dir(s.name))
 	if err == nil {
 		err = write(s.disk, s.name, chunks...)

@@ -248,7 +248,7 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 }
 
 func (q *signalQueue) restoreOrigin(ctx context.Context, o record.Origin) context.Context {
-	return o.RestoreWithDefaults(ctx, q.shared.settings.Load().Defaults)
+	return o.RestoreContext(ctx, q.shared.settings.Load().Defaults)
 }
 
 // sendProbe sends a request without items to the exporter.

@@ -15,7 +15,7 @@ func FuzzEntry(f *testing.F) {
 		if err != nil {
 			return
 		}
-		e.Origin.RestoreContext(t.Context())
+		e.Origin.RestoreContext(t.Context(), nil)
 		if again, err := Decode(e.Encode(queue.Record{})); err != nil || fmt.Sprint(again) != fmt.Sprint(e) {
 			t.Errorf("%v is read as %v: %v", e, again, err)
 		}

@@ -49,14 +49,9 @@ func ExtractOrigin(ctx context.Context, headers, attributes []string) Origin {
 }
 
 // RestoreContext returns ctx with the sender's metadata from o. The result always has authentication data,
-// because the extension that sets headers panics without.
-func (o Origin) RestoreContext(ctx context.Context) context.Context {
-	return o.RestoreWithDefaults(ctx, nil)
-}
-
-// RestoreWithDefaults is like RestoreContext, and adds the attributes that the sender lacks. This can go when
-// headerssetterextension applies default_value to from_attribute.
-func (o Origin) RestoreWithDefaults(ctx context.Context, attributes map[string]string) context.Context {
+// because the extension that sets headers panics without. It adds the attributes that the sender lacks, which
+// can go when headerssetterextension applies default_value to from_attribute.
+func (o Origin) RestoreContext(ctx context.Context, attributes map[string]string) context.Context {
 	s := senderInfo{defaults: attributes}
 	if o != "" {
 		_ = json.Unmarshal([]byte(o), &s) // ExtractOrigin has written it

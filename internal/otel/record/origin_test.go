@@ -13,7 +13,7 @@ func TestOriginKeepsOnlyNamedHeaders(t *testing.T) {
 	if want := Origin(`{"headers":{"tenant":["a"]}}`); o != want {
 		t.Errorf("got %s; want %s", o, want)
 	}
-	if got := client.FromContext(o.RestoreContext(t.Context())).Metadata.Get("tenant"); !slices.Equal(got, []string{"a"}) {
+	if got := client.FromContext(o.RestoreContext(t.Context(), nil)).Metadata.Get("tenant"); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("the restored tenant is %q", got)
 	}
 }
@@ -21,7 +21,7 @@ func TestOriginKeepsOnlyNamedHeaders(t *testing.T) {
 func TestUnauthenticatedOriginHasNoAttributes(t *testing.T) {
 	o := ExtractOrigin(t.Context(), nil, []string{"username"})
 
-	auth := client.FromContext(o.RestoreContext(t.Context())).Auth
+	auth := client.FromContext(o.RestoreContext(t.Context(), nil)).Auth
 	if auth == nil || auth.GetAttribute("username") != nil {
 		t.Errorf("the authentication data is %v; want it to be empty", auth)
 	}

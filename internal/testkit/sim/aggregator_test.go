@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
@@ -139,14 +140,14 @@ func (p *aggregator) advanceIfDue() {
 			p.hasStopped = true
 			parts := p.node.ListHandover()
 			p.saveFile(p.node.ConvertForRollback(parts))
-			p.handovers[n.Host] = wire.EncodeFile(n.clock().UnixMilli(), parts)
+			p.handovers[n.Host] = encodeFile(n.clock().UnixMilli(), parts)
 			return
 		}
 	}
 }
 
 func (p *aggregator) saveFile(parts []wire.Part) {
-	p.files[p.host.Host] = wire.EncodeFile(p.host.clock().UnixMilli(), parts)
+	p.files[p.host.Host] = encodeFile(p.host.clock().UnixMilli(), parts)
 }
 
 func (p *aggregator) carryOut(plan cluster.Plan) {
@@ -269,4 +270,8 @@ func (p *aggregator) findInput(series wire.Series) *cluster.Input {
 		p.inputs[series] = &cluster.Input{Series: series}
 	}
 	return p.inputs[series]
+}
+
+func encodeFile(savedAt int64, parts []wire.Part) []byte {
+	return slices.Concat(wire.EncodeFile(savedAt, parts)...)
 }

@@ -80,7 +80,7 @@ func listSavedParts() []wire.Part {
 // Requests have the same parts as the file, and the later samples need the same hashes.
 func TestStoredStateOfVersion1IsRead(t *testing.T) {
 	if *create {
-		if err := os.WriteFile(storedFile, wire.EncodeFile(afterSeconds(22).UnixMilli(), listSavedParts()), 0o644); err != nil {
+		if err := os.WriteFile(storedFile, encodeFile(afterSeconds(22).UnixMilli(), listSavedParts()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -119,7 +119,7 @@ func TestStoredStateOfVersion1IsRead(t *testing.T) {
 
 // checkStates fails if a node has a state that another one could not read.
 func checkStates(t *testing.T, n *testNode) {
-	file := wire.EncodeFile(0, append(n.ListStates(), n.ListQueued()...))
+	file := encodeFile(0, append(n.ListStates(), n.ListQueued()...))
 	if _, _, err := wire.DecodeFile(file); err != nil {
 		t.Errorf("the node cannot read its own file: %v", err)
 	}
@@ -156,7 +156,7 @@ func FuzzFile(f *testing.F) {
 		n := newTestNode("new")
 		fuzztest.CheckAllocation(t, len(data), func() {
 			_ = n.Restore(afterSeconds(23), data)
-			_ = n.Restore(afterSeconds(23), wire.EncodeFile(afterSeconds(22).UnixMilli(), parts))
+			_ = n.Restore(afterSeconds(23), encodeFile(afterSeconds(22).UnixMilli(), parts))
 			n.Advance(afterSeconds(23))
 			n.Advance(afterSeconds(40))
 		})
@@ -170,8 +170,12 @@ func TestAFileHasLargeAndSmallParts(t *testing.T) {
 		want = append(want, wire.Part{Type: wire.Released, Shard: i, Total: size, Data: bytes.Repeat([]byte{byte(i)}, size)})
 	}
 
-	savedAt, got, err := wire.DecodeFile(wire.EncodeFile(7, want))
+	savedAt, got, err := wire.DecodeFile(encodeFile(7, want))
 	if err != nil || savedAt != 7 || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %d parts of the time %d, and %v; want the same parts", len(got), savedAt, err)
 	}
+}
+
+func encodeFile(savedAt int64, parts []wire.Part) []byte {
+	return slices.Concat(wire.EncodeFile(savedAt, parts)...)
 }

@@ -25,10 +25,10 @@ func TestAWriteOverwritesOnlyUnpinnedStates(t *testing.T) {
 		n.runInterval(30)
 
 		parts := n.ListStates()
-		before := wire.EncodeFile(0, parts)
+		before := encodeFile(0, parts)
 		n.PinStates(isPinned)
 		n.runInterval(40)
-		if isUnchanged := bytes.Equal(wire.EncodeFile(0, parts), before); isUnchanged != isPinned {
+		if isUnchanged := bytes.Equal(encodeFile(0, parts), before); isUnchanged != isPinned {
 			t.Errorf("pinned: %t; unchanged: %t", isPinned, isUnchanged)
 		}
 	}

@@ -170,14 +170,9 @@ func DecodeResponse(data []byte, parts int) ([]Verdict, error) {
 	return verdicts, d.Finish()
 }
 
-// EncodeFile encodes the parts that a node saves at the given time.
-func EncodeFile(savedAt int64, parts []Part) []byte {
-	return slices.Concat(EncodeFileChunks(savedAt, parts)...)
-}
-
-// EncodeFileChunks is like EncodeFile, and returns consecutive chunks of the file. The data of a
-// large part is a chunk of its own, and is not copied.
-func EncodeFileChunks(savedAt int64, parts []Part) (chunks [][]byte) {
+// EncodeFile encodes the parts that a node saves at the given time, as consecutive chunks of the file.
+// The data of a large part is a chunk of its own, and is not copied.
+func EncodeFile(savedAt int64, parts []Part) (chunks [][]byte) {
 	// Each chunk costs a write, so small parts are cheaper to copy.
 	const largeBytes = 8 << 10
 
