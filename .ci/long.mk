@@ -29,7 +29,9 @@ race-rest: .cache/ci ## the race detector for the packages and tests that make r
 
 # SEEDED are the packages whose tests do more in make long.
 SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-dir=e2e 'long\.(Pick|Require)' . | xargs dirname | sort -u)
-SEEDS  = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 60m
+
+# The timeout leaves room for seeds-cluster, which takes almost an hour on a slow machine.
+SEEDS = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 90m
 
 seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtual time
 	@$(SEEDS) ./internal/testkit/sim -skip ShortageOfCPU
