@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -31,6 +32,15 @@ func decodeEventsArguments(t *testing.T, body string, vars map[string]any) (even
 
 // Events have the configured labels and format, also after an update. A missing permission makes
 // the component unhealthy.
+// A lateSink confirms lines some time after it has them, so that an update finds them in flight.
+type lateSink struct{ *lokitest.NotifyingSink }
+
+func (s lateSink) Append(ctx context.Context, list []logs.Entry) error {
+	err := s.NotifyingSink.Append(ctx, list)
+	<-time.After(300 * time.Millisecond)
+	return err
+}
+
 func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	api := kubefake.Start(t)
 	event := func(name string) {
@@ -42,7 +52,7 @@ func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	sink := &lokitest.NotifyingSink{Appended: make(chan struct{}, 1)}
 	decode := func(body string) eventsArguments {
 		a, err := decodeEventsArguments(t, "forward_to = [out]\nclient {\n api_server = url\n}\n"+body, map[string]any{
-			"out": Receiver{Sink: sink}, "url": api.Config().Host,
+			"out": Receiver{Sink: lateSink{sink}}, "url": api.Config().Host,
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -98,6 +108,9 @@ func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	cancel()
 	if err := <-done; err != nil {
 		t.Error(err)
+	}
+	if len(sink.Got) != 2 {
+		t.Errorf("two events gave the lines %q", sink.Got)
 	}
 }
 

@@ -113,9 +113,6 @@ func appendJSON(b []byte, e *corev1.Event) []byte {
 		all["count"] = e.Count
 	}
 
-	text, err := json.Marshal(all)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: cannot encode an event as JSON: %v", err))
-	}
+	text, _ := json.Marshal(all) // it has only strings and a number
 	return append(b, text...)
 }

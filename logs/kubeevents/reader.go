@@ -49,6 +49,10 @@ type namespaceReader struct {
 
 // followNamespace reads a namespace until ctx is done, and returns the cursor for the next owner.
 func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
+	// After an Update, a namespace may continue from the cursor for all, whose reader still has events in flight.
+	for namespace != "" && s.isReading("") && backoff.Sleep(ctx, minBackoff) {
+	}
+
 	r := &namespaceReader{
 		Source:    s,
 		namespace: namespace,
@@ -140,14 +144,8 @@ func (r *namespaceReader) streamFor(namespace string) *logs.Stream {
 	s, ok := r.streams.Get(namespace)
 	if !ok {
 		r.streams.Expire()
-		s = &logs.Stream{Labels: labels.FromMap(map[string]string{
-			"namespace": namespace,
-			"job":       telemetry.Text(r.set.Job),
-			"instance":  r.conf.ID,
-		})}
-		if namespace == "" {
-			s.Labels = labels.FromStrings("job", telemetry.Text(r.set.Job), "instance", r.conf.ID)
-		}
+		b := labels.NewBuilder(labels.FromStrings("job", telemetry.Text(r.set.Job), "instance", r.conf.ID))
+		s = &logs.Stream{Labels: b.Set("namespace", namespace).Labels()} // an empty value sets no label
 		r.streams.Put(namespace, s, 0)
 	}
 	return s

@@ -101,6 +101,13 @@ func (s *Source) Update(set Settings) {
 	s.tasks.Set(s.buildTasks(set))
 }
 
+// isReading reports whether this node has a reader for a namespace.
+func (s *Source) isReading(namespace string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.states[namespace] != nil
+}
+
 // keyOf returns the ownership key of a namespace, which is the same as in Alloy.
 func keyOf(namespace string) owner.Key { return owner.StringKey(namespace) }
 
