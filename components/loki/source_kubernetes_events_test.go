@@ -30,8 +30,6 @@ func decodeEventsArguments(t *testing.T, body string, vars map[string]any) (even
 	return a, err
 }
 
-// Events have the configured labels and format, also after an update. A missing permission makes
-// the component unhealthy.
 // A lateSink confirms lines some time after it has them, so that an update finds them in flight.
 type lateSink struct{ *lokitest.NotifyingSink }
 
@@ -41,6 +39,8 @@ func (s lateSink) Append(ctx context.Context, list []logs.Entry) error {
 	return err
 }
 
+// Events have the configured labels and format, also after an update. A missing permission makes
+// the component unhealthy.
 func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	api := kubefake.Start(t)
 	event := func(name string) {

@@ -49,7 +49,7 @@ type namespaceReader struct {
 
 // followNamespace reads a namespace until ctx is done, and returns the cursor for the next owner.
 func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
-	// After an Update, a namespace may continue from the cursor for all, whose reader still has events in flight.
+	// An Update may have replaced the reader of all namespaces. Its cursor is final only when it has ended.
 	for namespace != "" && s.isReading("") && backoff.Sleep(ctx, minBackoff) {
 	}
 
