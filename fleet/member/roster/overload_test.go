@@ -15,7 +15,7 @@ func newResumedRoster(t *testing.T) *Roster {
 
 	r.Resume(at(10), at(6))
 	r.Tick(at(10))
-	if mayServe, _ := r.Permit(at(10)); mayServe || r.drainActions() != "sync a, sync b" {
+	if mayServe, _ := r.Permit(at(10)); mayServe || r.drainActions() != "sync a, sync b, sync me" {
 		t.Fatal("the node does not wait for its peers")
 	}
 	return r
@@ -28,6 +28,7 @@ func TestAPausedNodeWithdrawsOnlyIfAPeerHasTakenOver(t *testing.T) {
 		report := r.Self()
 		report.Down = isFoundDead
 		r.Learn(at(10), report)
+		r.RecordSync("me", at(10))
 		for _, name := range responders {
 			r.RecordSync(name, at(10))
 		}
@@ -46,6 +47,45 @@ func TestAPausedNodeWithdrawsOnlyIfAPeerHasTakenOver(t *testing.T) {
 	f(true, nil, "me 5", maxIgnoredPause)
 	f(false, []string{"a"}, "me 5", maxIgnoredPause)
 	f(false, []string{"a", "b"}, "me 5", 0)
+}
+
+// The peers are healthy and have taken over, so the node would repeat their scrapes.
+func TestANodeThatIsSlowAfterItsPauseWaitsForItsPeers(t *testing.T) {
+	r := newResumedRoster(t)
+	report := r.Self()
+	report.Down = true
+	r.Learn(at(10), report)
+
+	r.run(10.25, 12, func(time.Time) {})
+	r.RecordSync("me", at(10))
+	r.Tick(at(12.25))
+	if mayServe, _ := r.Permit(at(12.25)); mayServe {
+		t.Error("the node serves before it could read the responses of its peers")
+	}
+
+	r.RecordSync("a", at(10))
+	r.Tick(at(12.5))
+	r.wantMembers(t, "a -3600, b -3600, me 5..6.001, me 17.5")
+}
+
+func TestANodeThatCannotReachItselfServesAfterAPause(t *testing.T) {
+	f := func(responders []string, wantServing float64) {
+		t.Helper()
+		r := newResumedRoster(t)
+		for _, name := range responders {
+			r.RecordSync(name, at(10))
+		}
+
+		for second := 10.25; second <= wantServing; second += 0.25 {
+			r.Tick(at(second))
+			if mayServe, _ := r.Permit(at(second)); mayServe != (second == wantServing) {
+				t.Errorf("at %v, may serve: %t", second, mayServe)
+			}
+		}
+	}
+
+	f([]string{"a", "b"}, 10.25)
+	f(nil, 14)
 }
 
 func TestASlowResponseIsNoWrongClock(t *testing.T) {

@@ -32,6 +32,11 @@ type inquiry struct {
 	askedAt    time.Time
 	silent     map[string]string // the addresses of the peers that have not responded, by name
 
+	// The node asks itself too. The timeout starts with that response: before it, the node is too slow to
+	// read those of its peers, and would repeat the slots that they have taken over.
+	awaitsSelf bool
+	slowAt     time.Time // the latest tick without it
+
 	accusation   Entry // a report of this node's death, which it has not refuted yet
 	hasSuccessor bool  // a peer that has served throughout the pause has responded
 }
@@ -60,6 +65,8 @@ func (r *Roster) Resume(now, served time.Time) (isFenced bool) {
 		served:     served,
 		isRepeated: previous.isOpen(),
 		silent:     map[string]string{},
+		awaitsSelf: !r.contact.awaitsRequest(), // its own request would pass for that of a peer
+		slowAt:     now,
 		accusation: previous.accusation,
 	}
 	for _, p := range r.selectInformants(now) {
@@ -84,6 +91,11 @@ func (r *Roster) RecordSync(name string, sent time.Time) {
 		return
 	}
 
+	if name == r.cfg.Name {
+		q.awaitsSelf = false
+		return
+	}
+
 	hasServed := func(p *peerState) bool { return !p.Down && !p.From.IsZero() && !p.From.After(q.served) }
 	q.hasSuccessor = q.hasSuccessor || slices.ContainsFunc(r.table.peers.listNamed(name), hasServed)
 	delete(q.silent, name)
@@ -97,6 +109,11 @@ func (r *Roster) advanceInquiry(now time.Time) {
 	// The watchers that are not asked may still finish a round of probes.
 	mayBeProbed := r.watch.isLarge() && elapsed < probeTimeout
 
+	if q.awaitsSelf {
+		q.slowAt = now
+	}
+	isOverdue := now.Sub(q.slowAt).Abs() >= inquiryTimeout || elapsed >= starvedPatience*inquiryTimeout
+
 	switch {
 	case !q.isOpen():
 	case q.accusation.Down && q.hasSuccessor:
@@ -104,13 +121,16 @@ func (r *Roster) advanceInquiry(now time.Time) {
 		r.closeInquiry(now)
 	case len(q.silent) == 0 && !mayBeProbed:
 		r.closeInquiry(now)
-	case elapsed >= inquiryTimeout:
+	case isOverdue:
 		r.slowPeerAt = now
 		r.closeInquiry(now)
 	case now.Sub(q.askedAt) >= r.cfg.Resend/2:
 		q.askedAt = now
 		for _, name := range slices.Sorted(maps.Keys(q.silent)) {
 			r.outbox.queueAction(Action{Do: Sync, Peer: name, Addr: q.silent[name]})
+		}
+		if q.awaitsSelf {
+			r.outbox.queueAction(Action{Do: Sync, Peer: r.cfg.Name, Addr: r.cfg.Addr})
 		}
 	}
 }
