@@ -63,15 +63,8 @@ func (d *dispatcher) needsCatchUp(sent []queuedRecord) bool {
 		return false
 	}
 
-	requests := d.backlog.estimateRequests(float64(sumBytes(sent)))
+	requests := d.backlog.estimateRequests(float64(sumPayloads(toRecords(sent))))
 	return countSenders(requests, latency, d.client.settings.Load().MaxSenders) > 1
-}
-
-func sumBytes(list []queuedRecord) (bytes int) {
-	for _, rec := range list {
-		bytes += len(rec.Payload)
-	}
-	return bytes
 }
 
 // A flight is a window whose parts are being sent.

@@ -190,7 +190,7 @@ func (d *dispatcher) readUpTo(age time.Duration) {
 	isYounger := func(rec queuedRecord) bool { return rec.canProbe() && rec.findAge() < age }
 
 	isDone := slices.ContainsFunc(d.replay, isYounger)
-	for bytes := sumBytes(d.replay); !isDone && bytes < maxSkipBytes; {
+	for bytes := sumPayloads(toRecords(d.replay)); !isDone && bytes < maxSkipBytes; {
 		rec, ok := d.backlog.tryRead()
 		if !ok {
 			return

@@ -113,12 +113,10 @@ func (c *Client) Renew() {
 // still works afterwards, with a new connection each time.
 func (c *Client) Close() {
 	c.mu.Lock()
-	idle := c.idle
-	c.idle = nil
 	c.closed = true
 	c.mu.Unlock()
 
-	closeAll(idle)
+	c.Renew()
 }
 
 // Post sends r and waits for the response, for r.Timeout or until ctx is done. The error is

@@ -1,10 +1,12 @@
 package turn
 
 import (
-	"fmt"
+	"errors"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 )
 
 // A Word is the message in which a node announces the head of one queue.
@@ -35,29 +37,15 @@ func Encode(w Word) []byte {
 
 // Decode is the inverse of Encode.
 func Decode(data []byte) (w Word, err error) {
-	for len(data) > 0 {
-		number, kind, n := protowire.ConsumeTag(data)
-		if n < 0 {
-			return Word{}, fmt.Errorf("decode a backlog message: %w", protowire.ParseError(n))
+	for tag, content := range protofield.All(data) {
+		switch tag {
+		case 0:
+			return Word{}, errors.New("decode a backlog message: a field is malformed")
+		case fieldLog<<3 | protofield.Bytes:
+			w.Log = string(content)
+		case fieldHead<<3 | protofield.Varint:
+			w.Head = time.UnixMilli(int64(protofield.Uint(content)))
 		}
-		data = data[n:]
-
-		switch {
-		case number == fieldLog && kind == protowire.BytesType:
-			w.Log, n = protowire.ConsumeString(data)
-		case number == fieldHead && kind == protowire.VarintType:
-			var ms uint64
-			ms, n = protowire.ConsumeVarint(data)
-			if n >= 0 {
-				w.Head = time.UnixMilli(int64(ms))
-			}
-		default:
-			n = protowire.ConsumeFieldValue(number, kind, data)
-		}
-		if n < 0 {
-			return Word{}, fmt.Errorf("decode a backlog message: %w", protowire.ParseError(n))
-		}
-		data = data[n:]
 	}
 	return w, nil
 }
