@@ -15,16 +15,11 @@ const exportBytes = 8 << 20
 // Records with the same write time are in one batch if possible, because the write time is all
 // that orders the exported records and the remaining ones.
 func (e *Endpoint) Export(store func([]queue.Record) error) error {
-	return e.backlog.exportRecords(store)
-}
-
-// exportRecords implements Endpoint.Export.
-func (b *backlog) exportRecords(store func([]queue.Record) error) error {
 	// The records that were read and not delivered are the oldest, so they go first.
-	list := b.pending.list()
+	list := e.backlog.pending.list()
 	for {
 		var n int
-		list, n = b.readExportBatch(list)
+		list, n = e.backlog.readExportBatch(list)
 		if n == 0 {
 			return nil
 		}
@@ -37,7 +32,7 @@ func (b *backlog) exportRecords(store func([]queue.Record) error) error {
 			return err
 		}
 
-		b.ackRecords(list[:n], true)
+		e.backlog.ackRecords(list[:n], true)
 		list = list[n:]
 	}
 }

@@ -1,10 +1,14 @@
 package order
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/base/protofield"
+)
 
 // fieldBundled repeats in a bundle, once for each message. To a version without bundles, a bundle
 // is the message of a queue without a name, which it ignores.
-const fieldBundled protowire.Number = 100
+const fieldBundled = 100
 
 // AppendToBundle appends an encoded Message to a bundle, which may be empty.
 func AppendToBundle(bundle, message []byte) []byte {
@@ -12,24 +16,14 @@ func AppendToBundle(bundle, message []byte) []byte {
 	return protowire.AppendBytes(bundle, message)
 }
 
-// SplitBundle returns the encoded messages in data, in order. Anything but a valid bundle is
+// SplitBundle returns the encoded messages in data, in order. Any other data is
 // returned as one message.
 func SplitBundle(data []byte) (messages [][]byte) {
-	for rest := data; ; {
-		field, kind, tagSize := protowire.ConsumeTag(rest)
-		if tagSize < 0 || field != fieldBundled || kind != protowire.BytesType {
+	for tag, message := range protofield.All(data) {
+		if tag != fieldBundled<<3|protofield.Bytes {
 			return [][]byte{data}
 		}
-
-		message, size := protowire.ConsumeBytes(rest[tagSize:])
-		if size < 0 {
-			return [][]byte{data}
-		}
-
 		messages = append(messages, message)
-		rest = rest[tagSize+size:]
-		if len(rest) == 0 {
-			return messages
-		}
 	}
+	return messages
 }
