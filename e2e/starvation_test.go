@@ -223,10 +223,9 @@ func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
 		d.signal(syscall.SIGHUP)
 	}
 
-	c.wait(20 * time.Second)
-	if isClustered { // for 64 seconds after a change, the backlogs of the nodes wait for each other
-		c.wait(45 * time.Second)
-	}
+	// The samples of the 64 seconds after a change wait for each other, and must be delivered by then.
+	// Single nodes get the same time, so that both have adapted their lanes and heaps.
+	c.wait(75 * time.Second)
 	return c
 }
 
