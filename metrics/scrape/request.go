@@ -42,8 +42,8 @@ func (s *scraper) sendUnsent() {
 	s.sendRequests(jobs...)
 }
 
-// requestLaterLocked is like requestLocked for a busy target. net/http would need a handshake of
-// its own, which an overloaded node cannot afford.
+// requestLaterLocked is like requestLocked for a busy target. net/http would need a connection of
+// its own, and would count the delays of an overloaded node against the timeout.
 func (s *scraper) requestLaterLocked(j *job) {
 	before := s.tasks.beginRequestLocked(j)
 	s.tasks.Go(func() {

@@ -42,7 +42,7 @@ func (s *scraper) startLocked(j *job) {
 	switch {
 	case canFetch && wasIdle:
 		s.requestLocked(j)
-	case canFetch && j.id.usesTLS():
+	case canFetch:
 		s.requestLaterLocked(j)
 	default:
 		s.tasks.enqueueLocked(t, func() {

@@ -47,9 +47,7 @@ func (l *Loop) awaitProcessor(r *Request) {
 	runtime.Gosched()
 	l.handshakeTurn.Unlock()
 
-	waited := time.Since(start)
-	r.Queued += waited
-	r.Deadline = r.Deadline.Add(waited)
+	r.postpone(time.Since(start))
 }
 
 // openConn dials and completes the handshake. The result has its own descriptor, because the

@@ -25,6 +25,10 @@ var pollDelays = [...]time.Duration{minPollDelay, 22 * time.Millisecond, 130 * t
 
 const minPollDelay = 3 * time.Millisecond
 
+// busyDelay is the wait in the queue from which the loop counts as busy. The timeout of a request then starts
+// when it is sent, or healthy targets would be down. Shorter waits are usual, and must not move timestamps.
+const busyDelay = 100 * time.Millisecond
+
 // maxSlowScore bounds Loop.slowScore, so that about ten responses reverse hasFastTargets.
 const maxSlowScore = 16
 
@@ -71,6 +75,7 @@ type queuedRequest struct {
 	r      *Request
 	c      *conn
 	reused bool // c has had a request before
+	since  time.Time
 }
 
 // A conn is a connection. Only run modifies it once it has been passed to the loop.
@@ -128,6 +133,7 @@ func (l *Loop) Get(r *Request) {
 
 // enqueueLocked queues a request and wakes run. The caller must hold mu.
 func (l *Loop) enqueueLocked(s queuedRequest) {
+	s.since = time.Now()
 	l.queue = append(l.queue, s)
 	l.wakeLocked()
 }
@@ -276,6 +282,9 @@ func (l *Loop) startRequest(s queuedRequest) {
 	c.r = r
 	c.sent = time.Now()
 	c.reused = s.reused
+	if waited := c.sent.Sub(s.since); waited > busyDelay {
+		r.postpone(waited)
+	}
 
 	if l.inFlight == 0 || r.Deadline.Before(l.deadline) {
 		l.deadline = r.Deadline

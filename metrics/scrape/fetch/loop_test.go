@@ -90,6 +90,32 @@ func TestConcurrentRequestsReuseConnections(t *testing.T) {
 	})
 }
 
+// An overloaded node parses other pages for longer than the timeout.
+func TestTheTimeoutOfABusyLoopStartsWithTheRequest(t *testing.T) {
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		const timeout = time.Second
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			<-time.After(50 * time.Millisecond)
+			fmt.Fprint(w, "here")
+		})
+
+		isBusy := make(chan struct{})
+		g.Get(&Request{
+			TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(time.Minute), Limit: 1 << 20,
+			Done: func(pg Page, _ error) {
+				g.depot.Discard(pg)
+				close(isBusy)
+				<-time.After(timeout + timeout/2)
+			},
+		})
+		<-isBusy
+
+		if body, err := g.get("/", timeout, 1<<20); err != nil || body != "here" {
+			t.Errorf("got %q, %v", body, err)
+		}
+	})
+}
+
 // The loop skips the short poll delays while responses are slow, and uses them again when they are
 // fast.
 func TestSlowTargetsAreNotPolledEarly(t *testing.T) {

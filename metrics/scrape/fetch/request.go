@@ -35,11 +35,16 @@ type Request struct {
 	// Done receives the page or the error. It may block, but that delays other responses.
 	Done func(Page, error)
 
-	// Queued is set before Done. It is the time for which a handshake has waited for this process, and
+	// Queued is set before Done. It is the time for which the request has waited for this process, and
 	// by which Deadline has moved.
 	Queued time.Duration
 
 	isRetry bool // the first attempt reused a connection that was already closed
+}
+
+func (r *Request) postpone(waited time.Duration) {
+	r.Queued += waited
+	r.Deadline = r.Deadline.Add(waited)
 }
 
 // bulkyBytes is the amount of unread data that the kernel buffers per connection by default.
