@@ -15,6 +15,9 @@ const (
 	checkIntervalPerNode = 50 * time.Millisecond
 	minRecheckDelay      = 100 * time.Millisecond
 
+	// Slow responses mean that nodes are short of CPU time, so polling may take only a tenth of the time.
+	delayPerPollTime = 10
+
 	// minGracePeriod is the least time for which nodes may disagree without a fault, because a
 	// change reaches them at different times.
 	minGracePeriod = time.Second
@@ -58,7 +61,9 @@ func newChecker(cfg *Config, p *poller, local *localTargets, briefs *briefExchan
 // next check.
 func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time.Duration) {
 	isChurning := time.Since(c.viewChangedAt) < settleTime || hasChangeNearby(c.cfg.View.Load(), c.cfg.Now())
+	start := time.Now()
 	polled, scope := c.briefs.collectBriefs(ctx, isChurning)
+	pollTime := time.Since(start)
 
 	now := c.cfg.Now()
 	view := c.cfg.View.Load()
@@ -97,6 +102,9 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 
 	// The limit applies last, so that no fault can raise the rate of requests.
 	limit := c.findMinDelay(scope, len(polled.responses)+result.silent, isChurning)
+	if result.silent == 0 {
+		limit = max(limit, min(delayPerPollTime*pollTime, maxCheckInterval))
+	}
 	return result, max(min(untilNext(c.cfg.Now(), interval), recheck), limit)
 }
 

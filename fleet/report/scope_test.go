@@ -287,3 +287,27 @@ func TestComparisonsSpreadTheirRequestsOverAGroup(t *testing.T) {
 		t.Errorf("one node gets %d of 100 requests", most)
 	}
 }
+
+func TestSlowPeersArePolledLessOften(t *testing.T) {
+	f := func(latency time.Duration) (requests int) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWatchingCluster(t, 5)
+			counter := countRequests(w.nodes["n002"])
+			cfg := &w.nodes["n002"].cfg
+			ask := cfg.Ask
+			cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
+				time.Sleep(latency)
+				return ask(ctx, node, request)
+			}
+
+			defer w.run()()
+			time.Sleep(6100 * time.Millisecond)
+			requests, _ = counter.measure()
+		})
+		return requests
+	}
+
+	if quick, slow := f(time.Millisecond), f(500*time.Millisecond); 2*slow > quick {
+		t.Errorf("got %d requests to slow peers, and %d to quick ones", slow, quick)
+	}
+}
