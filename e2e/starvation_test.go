@@ -225,7 +225,10 @@ func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
 
 	// The samples of the 64 seconds after a change wait for each other, and must be delivered by then.
 	// Single nodes get the same time, so that both have adapted their lanes and heaps.
-	c.wait(75 * time.Second)
+	countMoves := func() int { return len(c.node("a").grepLog("moving targets")) }
+	for before := -1; before != countMoves(); c.wait(75 * time.Second) {
+		before = countMoves()
+	}
 	return c
 }
 

@@ -58,6 +58,7 @@ type Config struct {
 	Costs      func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
 	Behind     func() time.Duration                // the age of the oldest backlog here that moves wait for; may be nil
 	Fault      func() string                       // why this node cannot do its work, or ""; may be nil
+	IsStarved  func() bool                         // this node is short of CPU time; may be nil
 	Census     func() []status.Census              // of the components that share targets or logs; may be nil
 	Capacity   func() int64                        // bytes of memory that this node may use; 0: there is no limit
 	Used       func() int64                        // bytes of memory that it uses; 0: not known

@@ -24,6 +24,7 @@ func (a *Adviser) addFitness(h *loadReport) {
 	if a.cfg.Fault != nil {
 		h.Fault = a.cfg.Fault()
 	}
+	h.Starved = a.cfg.IsStarved != nil && a.cfg.IsStarved()
 
 	if a.cfg.Census != nil {
 		h.Lists = map[string]listDigest{}
@@ -34,12 +35,16 @@ func (a *Adviser) addFitness(h *loadReport) {
 }
 
 // describeUnfit names a node that might not serve the targets that it gets, or returns "". Such a
-// node has little load, so a plan would prefer it. Lists that all change often may differ.
-func describeUnfit(reports []loadReport, now time.Time) string {
+// node has little load, so a plan would prefer it. Lists that all change often may differ. The plan
+// relieves the busy nodes, so those may be short of CPU time.
+func describeUnfit(reports []loadReport, busy []string, now time.Time) string {
 	first := reports[0]
 	for _, h := range reports {
 		if h.Fault != "" {
 			return fmt.Sprintf("%s cannot do its work: %s", h.Name, h.Fault)
+		}
+		if h.Starved && !slices.Contains(busy, h.Name) {
+			return h.Name + " is short of CPU time"
 		}
 		if h.Lists == nil || first.Lists == nil {
 			continue

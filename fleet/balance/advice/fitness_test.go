@@ -1,10 +1,13 @@
 package advice
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -38,4 +41,34 @@ func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
 	f(differs, func(c *Config) { c.Census = func() []status.Census { return nil } })
 	f("", func(c *Config) { c.Census = newCensus(2, 2*time.Second) }) // discovery changes all the time
 	f("", func(c *Config) { c.Census = nil })                         // an older build
+}
+
+func TestANodeThatIsShortOfCPUTimeOnlyGivesTargetsAway(t *testing.T) {
+	f := func(isStarved func(node, busiest string) bool, wantsMoves bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			var busiest string
+			adviceOnly := newTestCluster(5, 300, Advise)
+			adviceOnly.runDuring(t, func() {
+				time.Sleep(5*planInterval + time.Second)
+				loads := adviceOnly.advisers["node-0"].State().Loads
+				busiest = slices.MaxFunc(loads, func(a, b balance.Share) int { return cmp.Compare(a.Load, b.Load) }).Node
+			})
+
+			w := newTestCluster(5, 300, On)
+			for node, a := range w.advisers {
+				a.cfg.IsStarved = func() bool { return isStarved(node, busiest) }
+			}
+			w.runDuring(t, func() {
+				time.Sleep(5*planInterval + time.Second)
+				if loans := len(w.view.Load().Loans()); (loans > 0) != wantsMoves {
+					t.Errorf("%d loans, state %+v", loans, w.advisers["node-0"].State())
+				}
+			})
+		})
+	}
+
+	f(func(node, busiest string) bool { return node == busiest }, true)
+	f(func(node, busiest string) bool { return node != busiest }, false)
+	f(func(string, string) bool { return true }, false)
 }

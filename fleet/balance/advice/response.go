@@ -25,6 +25,7 @@ type loadReport struct {
 	Pressure float64               `json:"pressure,omitempty"` // see Config.Pressure; 0: no limit, or an older build
 	Behind   time.Duration         `json:"behind,omitempty"`   // see Config.Behind
 	Fault    string                `json:"fault,omitempty"`    // see Config.Fault
+	Starved  bool                  `json:"starved,omitempty"`  // see Config.IsStarved
 	Lists    map[string]listDigest `json:"lists"`              // by component; nil: an older build
 	Zone     string                `json:"zone,omitempty"`     // as in balance.Node
 	Load     balance.Load          `json:"load"`

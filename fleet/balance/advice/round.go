@@ -40,7 +40,7 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 	if len(reports) == len(history.nodes) { // a partial total would be too low
 		state.Room = a.alignRoom(computeRoom(reports), len(reports))
 	}
-	state.Paused = cmp.Or(obstacle, describeDisagreement(reports), describeUnfit(reports, now), describeBacklog(reports))
+	state.Paused = cmp.Or(obstacle, describeDisagreement(reports), describeUnfit(reports, advice.Busy, now), describeBacklog(reports))
 
 	switch {
 	case a.cfg.Mode != On || state.Paused != "":

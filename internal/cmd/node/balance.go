@@ -30,6 +30,7 @@ func (m *clusterMember) newAdviser(configHash func() string) *advice.Adviser {
 		Costs:      m.inventory.listCosts,
 		Behind:     m.inventory.measureMoveBacklog,
 		Fault:      m.describeFault,
+		IsStarved:  func() bool { return len(m.cpuFaults.List()) > 0 },
 		Census:     m.inventory.listSharedCensuses,
 		Capacity:   containerMemory,
 		ConfigHash: configHash,
