@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -218,11 +217,11 @@ next:
 
 // loadConfig reads the files and returns the configuration of a server.
 func (t *TLS) loadConfig() (*tls.Config, error) {
-	cert, err := pemOrFile(t.Cert, t.CertFile)
+	cert, err := text.ReadPEM(t.Cert, t.CertFile)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
-	key, err := pemOrFile(string(t.Key), t.KeyFile)
+	key, err := text.ReadPEM(string(t.Key), t.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read key: %w", err)
 	}
@@ -247,7 +246,7 @@ func (t *TLS) loadConfig() (*tls.Config, error) {
 	if t.clientCA() == "" && t.ClientCAFile == "" {
 		return out, nil
 	}
-	ca, err := pemOrFile(t.clientCA(), t.ClientCAFile)
+	ca, err := text.ReadPEM(t.clientCA(), t.ClientCAFile)
 	if err != nil {
 		return nil, fmt.Errorf("read client CA: %w", err)
 	}
@@ -257,19 +256,6 @@ func (t *TLS) loadConfig() (*tls.Config, error) {
 		return nil, errors.New("use client CA: no certificate in it")
 	}
 	return out, nil
-}
-
-// pemOrFile returns pem, or the content of the file if path is set, reformatted so that the library
-// skips no block.
-func pemOrFile(pem, path string) ([]byte, error) {
-	content := []byte(pem)
-	if path != "" {
-		var err error
-		if content, err = os.ReadFile(path); err != nil {
-			return nil, err
-		}
-	}
-	return text.PEM(content)
 }
 
 // GRPC is the grpc block. It has no effect: the components that accept it have no gRPC service, so

@@ -3,13 +3,13 @@ package handover
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 )
 
 // A Message is sent from one node to another and concerns one item.
@@ -159,46 +159,46 @@ const MaxHops = 3
 
 // Decode is the inverse of Encode. It skips messages of unknown kinds. The states alias payload.
 func Decode(payload []byte) (messages []Message, err error) {
-	err = eachField(payload, func(f field) error {
-		if f.tag != (tag{1, protowire.BytesType}) {
-			return nil
+	var entryErr error
+	err = protofield.Each(payload, func(field protowire.Number, typ protowire.Type, _ uint64, entry []byte) {
+		if field != 1 || typ != protowire.BytesType || entryErr != nil {
+			return
 		}
 
-		list, err := decodeEntry(f.bytes)
+		var list []Message
+		list, entryErr = decodeEntry(entry)
 		messages = append(messages, list...)
-		return err
 	})
-	return messages, err
+	return messages, cmp.Or(entryErr, err)
 }
 
 // decodeEntry decodes a group or a single message.
 func decodeEntry(b []byte) (messages []Message, err error) {
 	var m Message
 	var keys []byte
-	err = eachField(b, func(f field) error {
-		switch f.tag {
+	err = protofield.Each(b, func(field protowire.Number, typ protowire.Type, number uint64, bytes []byte) {
+		switch (tag{field, typ}) {
 		case tag{1, protowire.VarintType}, tag{7, protowire.VarintType}:
 			// Without the limit, the conversion could truncate an unknown kind to a known one.
-			m.Kind = Kind(min(f.number, uint64(lastKind)+1))
+			m.Kind = Kind(min(number, uint64(lastKind)+1))
 		case tag{2, protowire.VarintType}:
-			m.Slot = time.UnixMilli(int64(f.number))
+			m.Slot = time.UnixMilli(int64(number))
 		case tag{3, protowire.BytesType}:
-			keys = append(keys, f.bytes...)
+			keys = append(keys, bytes...)
 		case tag{1, protowire.Fixed64Type}:
-			keys = protowire.AppendFixed64(nil, f.number)
+			keys = protowire.AppendFixed64(nil, number)
 			m.Kind = Given
 		case tag{2, protowire.BytesType}:
-			m.Part = string(f.bytes)
+			m.Part = string(bytes)
 		case tag{3, protowire.VarintType}:
-			m.Slot = time.Unix(0, int64(f.number))
+			m.Slot = time.Unix(0, int64(number))
 		case tag{4, protowire.BytesType}:
-			m.State = f.bytes
+			m.State = bytes
 		case tag{5, protowire.BytesType}:
-			m.Remark = string(f.bytes)
+			m.Remark = string(bytes)
 		case tag{6, protowire.VarintType}:
-			m.Hops = int(min(f.number, MaxHops))
+			m.Hops = int(min(number, MaxHops))
 		}
-		return nil
 	})
 
 	if err != nil || m.Kind == 0 || m.Kind > lastKind {
@@ -220,44 +220,4 @@ func decodeEntry(b []byte) (messages []Message, err error) {
 type tag struct {
 	number protowire.Number
 	typ    protowire.Type
-}
-
-// A field is one field of a message: a number, or bytes that are not nil.
-type field struct {
-	tag
-	number uint64
-	bytes  []byte
-}
-
-// eachField calls f for every field of a message.
-func eachField(b []byte, f func(field) error) error {
-	for len(b) > 0 {
-		number, typ, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return fmt.Errorf("read tag: %w", protowire.ParseError(n))
-		}
-
-		x := field{tag: tag{number, typ}}
-		b = b[n:]
-		switch typ {
-		case protowire.VarintType:
-			x.number, n = protowire.ConsumeVarint(b)
-		case protowire.Fixed64Type:
-			x.number, n = protowire.ConsumeFixed64(b)
-		case protowire.BytesType:
-			x.bytes, n = protowire.ConsumeBytes(b)
-		default:
-			n = protowire.ConsumeFieldValue(number, typ, b)
-		}
-
-		if n < 0 {
-			return fmt.Errorf("read field %d: %w", number, protowire.ParseError(n))
-		}
-		b = b[n:]
-
-		if err := f(x); err != nil {
-			return err
-		}
-	}
-	return nil
 }

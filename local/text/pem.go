@@ -5,11 +5,25 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"os"
 	"regexp"
 )
 
 // joinedBoundary matches a PEM BEGIN or END boundary that is not on a line of its own.
 var joinedBoundary = regexp.MustCompile(`([^\n])(-----BEGIN )|(-----END [A-Z0-9 ]+-----)([^\n])`)
+
+// ReadPEM returns the result of PEM for the file at path, or for inline if path is empty.
+func ReadPEM(inline, path string) ([]byte, error) {
+	if path == "" {
+		return PEM([]byte(inline))
+	}
+
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return PEM(content)
+}
 
 // PEM normalises certificates and keys so that encoding/pem reads all of them. It converts DER, and
 // separates files that were concatenated without a newline. encoding/pem silently skips malformed

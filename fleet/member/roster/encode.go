@@ -2,13 +2,13 @@ package roster
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 )
 
 // Messages between nodes use the protobuf wire format, so that a node skips unknown fields and a
@@ -350,32 +350,9 @@ const maxMillis = 1 << 42
 
 // eachField calls f for every field of b of a known wire type.
 func eachField(b []byte, f func(protowire.Number, fieldValue)) error {
-	for len(b) > 0 {
-		n, typ, size := protowire.ConsumeTag(b)
-		if size < 0 {
-			return fmt.Errorf("read tag: %w", protowire.ParseError(size))
-		}
-		b = b[size:]
-
-		var v fieldValue
-		switch typ {
-		case protowire.VarintType:
-			v.number, size = protowire.ConsumeVarint(b)
-		case protowire.Fixed64Type:
-			v.number, size = protowire.ConsumeFixed64(b)
-		case protowire.BytesType:
-			v.bytes, size = protowire.ConsumeBytes(b)
-		default:
-			size = protowire.ConsumeFieldValue(n, typ, b)
-		}
-		if size < 0 {
-			return fmt.Errorf("read field %d: %w", n, protowire.ParseError(size))
-		}
-		b = b[size:]
-
-		f(n, v)
-	}
-	return nil
+	return protofield.Each(b, func(n protowire.Number, _ protowire.Type, number uint64, bytes []byte) {
+		f(n, fieldValue{number, bytes})
+	})
 }
 
 func appendText(b []byte, n protowire.Number, s string) []byte {

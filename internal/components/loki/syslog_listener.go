@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"time"
 
 	"github.com/prometheus/common/config"
@@ -173,11 +172,11 @@ func (l *syslogListener) buildConfig(env component.Env, m *syslog.Metrics) syslo
 // is set, clients must present a certificate that it signed. server_name and insecure_skip_verify
 // are client settings and have no effect.
 func loadServerTLS(t *args.TLS) (*tls.Config, error) {
-	cert, err := loadPEM(t.Cert, t.CertFile)
+	cert, err := text.ReadPEM(t.Cert, t.CertFile)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
-	key, err := loadPEM(string(t.Key), t.KeyFile)
+	key, err := text.ReadPEM(string(t.Key), t.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read key: %w", err)
 	}
@@ -194,7 +193,7 @@ func loadServerTLS(t *args.TLS) (*tls.Config, error) {
 		return out, nil
 	}
 
-	ca, err := loadPEM(t.CA, t.CAFile)
+	ca, err := text.ReadPEM(t.CA, t.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("read CA: %w", err)
 	}
@@ -205,17 +204,4 @@ func loadServerTLS(t *args.TLS) (*tls.Config, error) {
 		return nil, errors.New("use CA: no certificate in it")
 	}
 	return out, nil
-}
-
-// loadPEM returns the contents of the file at path, or pem if path is empty, normalised so that
-// encoding/pem reads every block.
-func loadPEM(pem, path string) ([]byte, error) {
-	content := []byte(pem)
-	if path != "" {
-		var err error
-		if content, err = os.ReadFile(path); err != nil {
-			return nil, err
-		}
-	}
-	return text.PEM(content)
 }
