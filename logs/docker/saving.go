@@ -1,10 +1,6 @@
 package docker
 
-import (
-	"maps"
-
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-)
+import "maps"
 
 // savePosition stores the position from which a container's log resumes after a restart.
 func (s *Source) savePosition(id string, p *progress) {
@@ -13,23 +9,9 @@ func (s *Source) savePosition(id string, p *progress) {
 	s.reportSaveError(s.positions.Put(id, p.safePosition()))
 }
 
-// reportSaveError reports an error of the positions file, and logs it if it is new. A nil err
-// clears it.
+// reportSaveError reports an error of the positions file. A nil err clears it.
 func (s *Source) reportSaveError(err error) {
-	text := ""
-	if err != nil {
-		text = err.Error()
-	}
-
-	s.mu.Lock()
-	isNew := text != s.saveError
-	s.saveError = text
-	s.mu.Unlock()
-
-	positions.ReportSave(s.conf.Flow.Ledger().Conditions(), s.conf.Dir, err)
-	if isNew && text != "" {
-		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
-	}
+	s.saves.Report(s.conf.Flow.Ledger().Conditions(), s.log, s.conf.Dir, err)
 }
 
 // saveHeldPositions saves the positions of containers whose lines later stages were holding, and

@@ -16,6 +16,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
@@ -51,6 +52,7 @@ type Config struct {
 // A Source follows the logs of containers. Run must be called only once; the other methods are safe
 // for concurrent use.
 type Source struct {
+	saves    positions.SaveReporter
 	conf     Config
 	log      *slog.Logger
 	metrics  metrics
@@ -58,7 +60,6 @@ type Source struct {
 
 	mu        sync.Mutex
 	problem   string // why no log can be read; empty if healthy
-	saveError string // why positions cannot be saved; empty if they can
 	positions *positionFile
 	followers map[string]*follower
 	progress  map[string]*progress // of followers, and of former followers with held lines

@@ -65,6 +65,7 @@ type Config struct {
 // A Source follows the logs of containers. Run must be called only once; the other methods are safe
 // for concurrent use.
 type Source struct {
+	saves     positions.SaveReporter
 	conf      Config
 	log       *slog.Logger
 	metrics   metrics
@@ -82,7 +83,6 @@ type Source struct {
 	sharedLogs  map[uint64]*sharedLog    // the items of table that this node has owned, by Target.id
 	unsaved     map[uint64]savedPosition // from table.Store
 	viewChanged <-chan struct{}          // identifies the View that table has
-	saveError   string                   // why positions cannot be saved; empty if they can
 }
 
 // New returns a source, which starts reading in Run. It fails if cfg.API is invalid.
@@ -179,23 +179,9 @@ func (s *Source) loadPositions(ctx context.Context) {
 	}
 }
 
-// reportSaveError reports an error of the positions file, and logs it if it is new. A nil err
-// clears it.
+// reportSaveError reports an error of the positions file. A nil err clears it.
 func (s *Source) reportSaveError(err error) {
-	text := ""
-	if err != nil {
-		text = err.Error()
-	}
-
-	s.mu.Lock()
-	isNew := text != s.saveError
-	s.saveError = text
-	s.mu.Unlock()
-
-	positions.ReportSave(s.conf.Flow.Ledger().Conditions(), s.conf.Dir, err)
-	if isNew && text != "" {
-		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
-	}
+	s.saves.Report(s.conf.Flow.Ledger().Conditions(), s.log, s.conf.Dir, err)
 }
 
 // savePosition stores the position from which a log resumes after a restart.
