@@ -263,6 +263,9 @@ func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
 			if !slices.Contains(codes, condition.CPUShortage) {
 				t.Error("the status does not name the shortage of CPU time")
 			}
+			if !isClustered && slices.Contains(codes, condition.QueueBehind) {
+				t.Error("the node scrapes more than it delivers")
+			}
 		})
 		return scrapes
 	}

@@ -26,6 +26,7 @@ type Commons struct {
 	name             string // label scrape_job of metrics; empty: each pool has its own
 	metrics          *metrics
 	walks            chan *walk.Walk
+	yielder          yielder
 	seed             maphash.Seed // of all walks
 	depot            *fetch.Depot
 	defaultBodyLimit int64      // bytes; applies if no limit is configured

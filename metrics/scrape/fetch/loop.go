@@ -29,13 +29,6 @@ const minPollDelay = 3 * time.Millisecond
 // when it is sent, or healthy targets would be down. Shorter waits are usual, and must not move timestamps.
 const busyDelay = 100 * time.Millisecond
 
-// A busy loop sleeps for yieldTime after each busySlice, so that the goroutines which deliver its samples run
-// first. Otherwise the runtime would rarely poll their connections, and a backlog would grow without end.
-const (
-	busySlice = time.Millisecond      // the work for about two requests to a receiver
-	yieldTime = 50 * time.Microsecond // a shorter timer could fire before the loop waits for it
-)
-
 // maxSlowScore bounds Loop.slowScore, so that about ten responses reverse hasFastTargets.
 const maxSlowScore = 16
 
@@ -74,8 +67,6 @@ type Loop struct {
 	responses  int             // since onIdle was called
 	deadline   time.Time       // no request in flight has an earlier one
 	lastSweep  time.Time       // last call of closeExpiredConns
-	isBusy     bool            // the latest requests have waited for longer than busyDelay
-	lastYield  time.Time
 	scratch    []byte
 }
 
@@ -181,9 +172,6 @@ func (l *Loop) run() {
 		l.retired = nil
 		l.mu.Unlock()
 
-		if len(queue) > 0 {
-			l.isBusy = time.Since(queue[0].since) > busyDelay
-		}
 		for i := range queue {
 			l.startRequest(queue[i])
 			queue[i] = queuedRequest{}

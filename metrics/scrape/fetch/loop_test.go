@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -115,72 +114,6 @@ func TestTheTimeoutOfABusyLoopStartsWithTheRequest(t *testing.T) {
 			t.Errorf("got %q, %v", body, err)
 		}
 	})
-}
-
-// The reader of a pipe stands for a sender that awaits the response of its receiver.
-func TestABusyLoopLetsOtherConnectionsRun(t *testing.T) {
-	const pages = 100
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-
-	// The first round opens a connection for each page.
-	var connected sync.WaitGroup
-	connected.Add(pages)
-	g := newTestLoop(t, "http", func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/connect" {
-			connected.Done()
-			connected.Wait()
-		}
-	})
-
-	var parsed sync.WaitGroup
-	request := func(uri string, parse func()) {
-		parsed.Add(1)
-		g.Get(&Request{
-			Addr: g.addr, Host: g.addr, URI: uri, Deadline: time.Now().Add(time.Minute), Limit: 1 << 20,
-			Done: func(pg Page, _ error) {
-				g.depot.Discard(pg)
-				parse()
-				parsed.Done()
-			},
-		})
-	}
-	for range pages {
-		request("/connect", func() {})
-	}
-	parsed.Wait()
-
-	reader, writer, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
-	defer writer.Close()
-
-	var turns atomic.Int32
-	go func() {
-		for buf := make([]byte, pages); ; turns.Add(1) {
-			if _, err := reader.Read(buf); err != nil {
-				return
-			}
-		}
-	}()
-
-	parseSlowly := func() {
-		_, _ = writer.Write([]byte{1}) // a failure shows in turns
-		for start := time.Now(); time.Since(start) <= busySlice; {
-		}
-	}
-	request("/", func() {
-		for range pages {
-			request("/", parseSlowly)
-		}
-		<-time.After(2 * busyDelay)
-	})
-	parsed.Wait()
-
-	if got := turns.Load(); got < pages/2 {
-		t.Errorf("the reader has run %d times during %d pages", got, pages)
-	}
 }
 
 // The loop skips the short poll delays while responses are slow, and uses them again when they are

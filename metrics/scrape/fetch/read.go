@@ -198,9 +198,4 @@ func (l *Loop) deliverResponse(c *conn) {
 		pg = Page{}
 	}
 	r.Done(pg, err)
-
-	if l.isBusy && time.Since(l.lastYield) > busySlice {
-		l.poll.sleep(yieldTime)
-		l.lastYield = time.Now()
-	}
 }
