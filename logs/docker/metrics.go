@@ -1,6 +1,10 @@
 package docker
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+)
 
 // metrics holds Alloy's metrics and a counter of truncated lines.
 type metrics struct{ entries, parseErrors, truncated prometheus.Counter }
@@ -12,21 +16,12 @@ func (s *Source) Losses() map[string]prometheus.Collector {
 
 // newMetrics creates the metrics and registers them, unless registry is nil.
 func newMetrics(registry prometheus.Registerer) metrics {
-	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-		if registry != nil {
-			// Metrics that another instance has already registered are kept.
-			_ = registry.Register(c)
-		}
-		return c
-	}
-
 	return metrics{
-		entries: counter("loki_source_docker_target_entries_total",
+		entries: ownmetrics.NewCounter(registry, "loki_source_docker_target_entries_total",
 			"Total number of successful entries sent to the Docker target."),
-		parseErrors: counter("loki_source_docker_target_parsing_errors_total",
+		parseErrors: ownmetrics.NewCounter(registry, "loki_source_docker_target_parsing_errors_total",
 			"Total number of parsing errors while receiving Docker messages."),
-		truncated: counter("divvy_source_docker_cut_lines_total",
+		truncated: ownmetrics.NewCounter(registry, "divvy_source_docker_cut_lines_total",
 			"Lines that were longer than 1 MiB, of which only the beginning was sent."),
 	}
 }

@@ -1,6 +1,10 @@
 package journal
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+)
 
 // metrics have the names that existing dashboards use.
 type metrics struct {
@@ -33,11 +37,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		m.errors.WithLabelValues(reason) // so that the first one is an increase
 	}
 
-	if registry != nil {
-		// If another instance has registered these metrics, its collectors stay.
-		_ = registry.Register(m.lines)
-		_ = registry.Register(m.errors)
-	}
+	ownmetrics.Register(registry, m.lines, m.errors)
 	return m
 }
 

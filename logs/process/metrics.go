@@ -53,18 +53,6 @@ func newMetrics() *metrics {
 // Dropped returns the counter of lines that stages drop. Its label is the reason.
 func (p *Pipeline) Dropped() prometheus.Collector { return p.metrics.dropped }
 
-// register adds the metrics to registry, which may be nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-
-	for _, c := range m.all {
-		// If another instance has registered the metric, that registration stays.
-		_ = registry.Register(c)
-	}
-}
-
 // A dropCounter counts the lines that a stage drops.
 type dropCounter struct{ count prometheus.Counter }
 

@@ -36,6 +36,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/logs"
@@ -108,10 +109,7 @@ func New(cfg Config) (*Pipeline, error) {
 		return nil, err
 	}
 
-	p.metrics.register(cfg.Registry)
-	if cfg.Registry != nil {
-		_ = cfg.Registry.Register(p.custom)
-	}
+	ownmetrics.Register(cfg.Registry, append(p.metrics.all, p.custom)...)
 	return p, nil
 }
 

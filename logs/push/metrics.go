@@ -49,17 +49,6 @@ func newMetrics(w *Writer) *metrics {
 	}
 }
 
-// register registers the metrics, unless registry is nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-	for _, c := range []prometheus.Collector{m, m.size, m.duration, m.latency} {
-		// Metrics that another instance has already registered are kept.
-		_ = registry.Register(c)
-	}
-}
-
 func hostOf(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
@@ -77,7 +78,7 @@ func New(cfg Config) (*Writer, error) {
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
-	w.metrics.register(cfg.Registry)
+	ownmetrics.Register(cfg.Registry, w.metrics, w.metrics.size, w.metrics.duration, w.metrics.latency)
 	return w, nil
 }
 

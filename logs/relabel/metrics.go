@@ -32,15 +32,3 @@ func newMetrics(size func() float64) *metrics {
 
 // Dropped returns the counter of lines that are dropped.
 func (r *Rules) Dropped() prometheus.Collector { return r.metrics.dropped }
-
-// register adds the metrics to registry, which may be nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-
-	for _, c := range m.all {
-		// If another instance has registered the metric, that registration stays.
-		_ = registry.Register(c)
-	}
-}

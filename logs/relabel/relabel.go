@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -72,7 +73,7 @@ func New(cfg Config) *Rules {
 	r.metrics = newMetrics(func() float64 { return float64(r.state.Load().cache.size()) })
 
 	r.Update(cfg)
-	r.metrics.register(cfg.Registry)
+	ownmetrics.Register(cfg.Registry, r.metrics.all...)
 	return r
 }
 

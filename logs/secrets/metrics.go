@@ -52,18 +52,6 @@ func newMetrics() *metrics {
 	return m
 }
 
-// register adds the metrics to registry, which may be nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-
-	for _, c := range []prometheus.Collector{m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration} {
-		// If another instance has registered the metric, that registration stays.
-		_ = registry.Register(c)
-	}
-}
-
 func (m *metrics) countSecret(rule, origin string) {
 	rule = telemetry.Text(rule)
 	origin = telemetry.Text(origin)

@@ -26,6 +26,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secrets/rules"
@@ -90,7 +91,8 @@ func New(cfg Config) *Filter {
 	f.pool.New = func() any { return &workspace{} }
 
 	f.Update(cfg)
-	f.metrics.register(cfg.Registry)
+	m := f.metrics
+	ownmetrics.Register(cfg.Registry, m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration)
 	return f
 }
 

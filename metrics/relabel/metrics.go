@@ -48,17 +48,6 @@ func newMetrics(r *Rules) *metrics {
 	return m
 }
 
-// register registers the metrics, unless registry is nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-	for _, c := range m.all {
-		// Collectors that another instance has already registered stay in place.
-		_ = registry.Register(c)
-	}
-}
-
 // observeAppend counts a batch of n samples that the next sink accepted.
 func (m *metrics) observeAppend(n int, took time.Duration) {
 	m.processed.Add(float64(n))

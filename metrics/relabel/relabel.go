@@ -29,6 +29,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/enrich"
@@ -80,7 +81,7 @@ func New(cfg Config) *Rules {
 	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 
 	r.metrics = newMetrics(r)
-	r.metrics.register(cfg.Registry)
+	ownmetrics.Register(cfg.Registry, r.metrics.all...)
 	return r
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -76,7 +77,7 @@ func New(cfg Config) (*Writer, error) {
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
-	w.metrics.register(cfg.Registry)
+	ownmetrics.Register(cfg.Registry, w.metrics.all...)
 	return w, nil
 }
 

@@ -60,16 +60,6 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 	return m
 }
 
-// register adds the metrics to a registry, which may be nil.
-func (m *writerMetrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-	for _, c := range m.all {
-		_ = registry.Register(c)
-	}
-}
-
 // A maxTimestamp tracks the highest timestamp observed, in Unix milliseconds.
 type maxTimestamp struct {
 	mu    sync.Mutex

@@ -28,17 +28,6 @@ func newMetrics(w *Writer) *metrics {
 	return &metrics{writer: w, latency: prometheus.NewHistogramVec(opts, []string{"endpoint", "type"})}
 }
 
-// register registers the metrics, unless registry is nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-	for _, c := range []prometheus.Collector{m, m.latency} {
-		// Collectors that another instance has already registered stay in place.
-		_ = registry.Register(c)
-	}
-}
-
 // latencyObservers observes the requests of one endpoint, by kind of record.
 type latencyObservers struct{ delivery, request map[uint8]prometheus.Observer }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/profiles"
@@ -55,7 +56,7 @@ func New(cfg Config) (*Writer, error) {
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
-	w.metrics.register(cfg.Registry)
+	ownmetrics.Register(cfg.Registry, w.metrics, w.metrics.latency)
 	return w, nil
 }
 

@@ -37,14 +37,3 @@ func newMetrics(size func() float64) *metrics {
 	m.all = append(m.all, m.latency, cacheSize)
 	return m
 }
-
-// register registers the metrics, unless registry is nil.
-func (m *metrics) register(registry prometheus.Registerer) {
-	if registry == nil {
-		return
-	}
-	for _, c := range m.all {
-		// Collectors that another instance has already registered stay in place.
-		_ = registry.Register(c)
-	}
-}

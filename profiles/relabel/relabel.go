@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -56,7 +57,7 @@ func New(cfg Config) *Rules {
 	r := &Rules{live: cfg.Live, flow: cfg.Flow}
 	r.metrics = newMetrics(func() float64 { return float64(r.active.Load().cache.size()) })
 	r.Update(cfg)
-	r.metrics.register(cfg.Registry)
+	ownmetrics.Register(cfg.Registry, r.metrics.all...)
 	return r
 }
 
