@@ -79,7 +79,10 @@ func (p *peer) reachesReceiver(l Local, stalledSince, now time.Time) bool {
 	reached := p.lastSeen.Add(p.Reached.Sub(p.Sent))
 	isAfterStall := reached.Sub(stalledSince) > stalledAfter/2
 	hasBetterProbes := l.ProbeRejections == 0 || p.Probe == ProbeAccepted
-	return isRecent && isAfterStall && hasBetterProbes
+
+	// Probes also time out if the receiver is slow for all, so a peer's slow success shows no better route.
+	isComparable := l.Failed.After(l.Accepted) || p.Probe != ProbeUnknown || !p.Quick.IsZero()
+	return isRecent && isAfterStall && hasBetterProbes && isComparable
 }
 
 // planProbe decides whether to send an empty request to the receiver.

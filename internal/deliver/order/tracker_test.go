@@ -262,7 +262,7 @@ func TestRelayNeedsOwnFailuresAfterAPeersSuccess(t *testing.T) {
 	f := func(name string, m Message, contact Contact, want ...string) {
 		t.Helper()
 		tracker := NewTracker("a", epoch)
-		l := Local{Policy: policy, Peers: []string{"b"}, Head: epoch, MayRelay: true}
+		l := Local{Policy: policy, Peers: []string{"b"}, Head: epoch, MayRelay: true, Contact: Contact{Failed: contact.Failed}}
 		tracker.Update(l, epoch)
 		m.Sent = at(10)
 		tracker.Receive("b", m, at(10))
@@ -272,14 +272,17 @@ func TestRelayNeedsOwnFailuresAfterAPeersSuccess(t *testing.T) {
 			t.Errorf("%s: relays through %v, want %v", name, got, want)
 		}
 	}
-	reached, failed := Message{Reached: at(9)}, Contact{ProbeFailed: at(11), ProbeFailures: 2}
+	reached, failed := Message{Reached: at(9), Quick: at(9)}, Contact{ProbeFailed: at(11), ProbeFailures: 2}
 	f("failures after the success", reached, failed, "b")
 	f("failures before the success", reached, Contact{ProbeFailed: at(8), ProbeFailures: 2})
 	f("one failure", reached, Contact{ProbeFailed: at(11), ProbeFailures: 1})
 	f("no failure", reached, Contact{ProbeOK: at(11)})
 	f("no success", Message{}, failed)
-	f("success at the start of the stall", Message{Reached: at(1)}, failed)
-	f("the peer's data fails", Message{Reached: at(9), Failing: true}, failed)
+	f("success at the start of the stall", Message{Reached: at(1), Quick: at(1)}, failed)
+	f("the peer's data fails", Message{Reached: at(9), Quick: at(9), Failing: true}, failed)
+	f("a slow success", Message{Reached: at(9)}, failed)
+	f("a slow success, and a probe", Message{Reached: at(9), Probe: ProbeAccepted}, failed, "b")
+	f("a slow success, and own data fails", Message{Reached: at(9)}, Contact{Failed: at(8), ProbeFailed: at(11), ProbeFailures: 2}, "b")
 	rejected := Contact{ProbeOK: at(11), ProbeRejected: at(11), ProbeRejections: 2}
 	f("only this node's probes are rejected", Message{Reached: at(9), Probe: ProbeAccepted}, rejected, "b")
 	f("all probes are rejected", Message{Reached: at(9), Probe: ProbeRejected}, rejected)

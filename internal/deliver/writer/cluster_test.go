@@ -256,8 +256,7 @@ func TestSlowReceiverIsNoFailure(t *testing.T) {
 					s := n.status()
 					hasError := s.Err != "" && s.WaitsFor == "" // a waiting node names its unanswered probes
 					isFailing := hasError || !s.FailingSince.IsZero()
-					mayRelay := offset >= 8*time.Second // a peer succeeds long before this node
-					if isFailing || (s.Via != "" && !mayRelay) {
+					if isFailing || s.Via != "" {
 						t.Fatalf("offset %s, scrape %d, node %s: %+v", offset, i, n.name, s.Endpoint)
 					}
 				}
