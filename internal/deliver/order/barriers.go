@@ -26,6 +26,12 @@ const (
 	// so prolongs the hold.
 	maxClockSkew = 500 * time.Millisecond
 
+	// noticeTime is the time within which a running node learns of a change.
+	noticeTime = 4 * time.Second
+
+	// lateStart is the time after a change until which a busy node may begin the last scrape of a target.
+	lateStart = 10 * time.Second
+
 	maxViewGap = 2 * time.Second // too short for a change and its reversal
 
 	// knownAfter is the age of a head at which the peers have received two messages about it.
@@ -43,6 +49,7 @@ type Barriers struct {
 	change        time.Time   // the latest change so far
 	lastScheduled time.Time   // the latest announced change, which is a barrier on all nodes
 	last          time.Time   // the latest barrier
+	moved         time.Time   // the latest write time of a record whose source may have moved
 }
 
 // SetView records the view of the cluster. It must be called before Next whenever the view has
@@ -62,8 +69,21 @@ func (b *Barriers) SetView(view owner.View, now time.Time) {
 	b.scheduled = view.Dates(now, now.AddDate(1, 0, 0))
 }
 
-// Confirm records that the view is still current.
-func (b *Barriers) Confirm(now time.Time) { b.seen = now }
+// Confirm records that the view is still current. After a pause, peers may have taken over nevertheless.
+func (b *Barriers) Confirm(now time.Time) {
+	if now.Sub(b.seen) > noticeTime {
+		b.moved = now
+	}
+	b.seen = now
+}
+
+// RecordWrite records that a sample with the given timestamp is written now. A scrape may cross a change.
+func (b *Barriers) RecordWrite(timestamp, now time.Time) {
+	b.applyDueChanges(now)
+	if timestamp.Sub(b.change) < lateStart && now.Sub(b.change) <= barrierSpan {
+		b.moved = now
+	}
+}
 
 // hasSameOwners reports whether two views agree on all owners at now. They may differ in changes
 // that are only announced.
@@ -134,9 +154,17 @@ func (b *Barriers) IsOrdered(written, head, now time.Time) bool {
 // could receive a head. No peer then has to wait for a record with that time.
 func (b *Barriers) IsSettled(written, now time.Time) bool {
 	b.applyDueChanges(now)
+	return !b.isChangeNear(now) && written.After(b.change.Add(barrierSpan))
+}
 
-	isChangeNear := len(b.scheduled) > 0 && b.scheduled[0].Sub(now) <= knownAfter
-	return !isChangeNear && written.After(b.change.Add(barrierSpan))
+// FindChange returns the latest change, and whether all records from head on are of sources that stay here.
+func (b *Barriers) FindChange(head, now time.Time) (change time.Time, isUnmoved bool) {
+	b.applyDueChanges(now)
+	return b.change, !b.isChangeNear(now) && head.After(latest(b.change, b.moved))
+}
+
+func (b *Barriers) isChangeNear(now time.Time) bool {
+	return len(b.scheduled) > 0 && b.scheduled[0].Sub(now) <= knownAfter
 }
 
 // Repeat makes Next return the latest barrier again, because its record was not stored.

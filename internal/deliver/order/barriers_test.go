@@ -101,3 +101,59 @@ func TestRepeatReturnsTheBarrierAgain(t *testing.T) {
 		t.Errorf("got %s, then %s; want %s twice", first, again, at(1))
 	}
 }
+
+func TestOnlyRecordsOfSourcesThatStayAreUnmoved(t *testing.T) {
+	// Changes take effect at 100 s and 300 s. The view is confirmed in every second, except during a pause.
+	f := func(pause, slowScrapeEnd, head, now float64, want bool) {
+		t.Helper()
+		var b Barriers
+		b.SetView(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b", From: at(100), Until: at(300)}), at(90))
+		for second := 90.0; second <= now; second++ {
+			if second <= head || second >= head+pause {
+				b.Confirm(at(second))
+			}
+
+			b.RecordWrite(at(second), at(second))
+			if second == slowScrapeEnd {
+				b.RecordWrite(at(99), at(second))
+			}
+		}
+
+		if _, got := b.FindChange(at(head), at(now)); got != want {
+			t.Errorf("with the head at %g s: got %t at %g s", head, got, now)
+		}
+	}
+
+	f(0, 0, 99, 150, false)
+	f(0, 0, 109, 150, false) // a late scrape
+	f(0, 0, 110, 150, true)
+	f(0, 130, 130, 150, false)
+	f(0, 130, 131, 150, true)
+	f(0, 170, 110, 180, true) // no barrier follows that old sample
+	f(4, 0, 120, 150, true)
+	f(5, 0, 120, 150, false)
+	f(0, 0, 290, 295, false)
+}
+
+func TestNoBarrierWaitsForAnUnmovedBacklogUntilTheNextChange(t *testing.T) {
+	f := func(sender Local, window time.Duration, changed, want float64) {
+		t.Helper()
+		sender.Policy = ForSamples(window)
+		sender.Head = at(20)
+		tracker := NewTracker("a", epoch)
+		tracker.Receive("b", NewTracker("b", epoch).composeMessage(sender, "", false, at(50)), at(50))
+
+		if got := tracker.Update(Local{Policy: sender.Policy, Changed: at(changed)}, at(51)).Head; !got.Equal(at(want)) {
+			t.Errorf("after a change at %g s, the queue waits for %s; want %g s", changed, got, want)
+		}
+	}
+
+	unmoved := Local{IsUnmoved: true}
+	f(unmoved, time.Hour, 0, 64)
+	f(unmoved, time.Hour, -100, 20)
+	f(unmoved, time.Hour, 47, 20)
+	f(unmoved, time.Minute, 0, 35)
+	f(Local{}, time.Hour, 0, 20)
+	f(Local{IsUnmoved: true, HasGuests: true}, time.Hour, 0, 20)
+	f(Local{IsUnmoved: true, UsesDeputies: true}, time.Hour, 0, 20)
+}

@@ -7,7 +7,8 @@
 // undelivered record:
 //
 //   - A record behind a barrier waits until no other queue has a head before the barrier.
-//     Barriers places them after each change of ownership.
+//     Barriers places them after each change of ownership. They do not wait for an unmoved backlog,
+//     which has only records of sources that its node has kept.
 //   - A record waits while it is more than a quarter of Policy.Window after another head,
 //     because receivers also reject data that is much older than their newest.
 //

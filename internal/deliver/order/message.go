@@ -20,6 +20,8 @@ type Message struct {
 	Oldest       time.Time
 	Items, Bytes int64
 
+	IsUnmoved bool // no source of the backlog has moved
+
 	WaitsFor string // a peer, or empty
 	Stalled  bool   // the sender makes no progress; peers reply with whether they reach the receiver
 	Query    bool   // the sender requests a reply
@@ -85,6 +87,7 @@ func (m *Message) listFields() []any {
 		23: &m.Deputies,
 		24: &m.Bound,
 		25: &m.BoundBy,
+		26: &m.IsUnmoved,
 	}
 }
 

@@ -19,7 +19,7 @@ var fullMessage = Message{
 	Items: 4, Bytes: 5 << 40, WaitsFor: "b", Stalled: true, Query: true, Failing: true, Probe: ProbeRejected,
 	Reached: time.UnixMilli(6006), Successor: "c", SuccessorHead: time.UnixMilli(7007),
 	Active: time.UnixMilli(8008), Failed: time.UnixMilli(9009), Started: time.UnixMilli(10_010), Stopped: true, IsNew: true,
-	ClusterStarted: time.UnixMilli(11_011),
+	ClusterStarted: time.UnixMilli(11_011), IsUnmoved: true,
 }
 
 func TestEveryFieldSurvivesEncoding(t *testing.T) {
@@ -44,7 +44,7 @@ func TestEveryFieldSurvivesEncoding(t *testing.T) {
 
 func TestFieldsKeepTheirNumbers(t *testing.T) {
 	b, _ := hex.DecodeString("0a0672656d6f746510e9071882897a20bb172804308080808080a0013a016240014801500158f62ea801076201" +
-		"6368df36700278c83e8001b14688019a4e98018356900101a00101b00101c00108ca010177ba010178ba010179ba01017a")
+		"6368df36700278c83e8001b14688019a4e98018356900101a00101b00101c00108ca010177ba010178ba010179ba01017ad00101")
 	if got, err := Decode(b); err != nil || got != fullMessage {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -55,6 +55,18 @@ func (p *peer) recordMessage(m Message, self string, now time.Time) {
 	p.restored = false
 }
 
+// findBindingHead returns the head for which this node waits. That of an unmoved backlog is beyond the barriers,
+// unless there was a change that its node may not know of, such as its own crash.
+func (p *peer) findBindingHead(l Local) time.Time {
+	if !p.IsUnmoved || p.Sent.Sub(l.Changed) < noticeTime {
+		return p.Head
+	}
+
+	// The head also limits how far this node may be ahead within the window.
+	advance := min(l.Changed.Add(barrierSpan).Sub(p.Head), l.Window/4)
+	return p.Head.Add(max(advance, 0))
+}
+
 // isSilent reports whether p has stopped sending the messages of a queue that is behind.
 func (p *peer) isSilent(now time.Time) bool {
 	// The limit exceeds one heartbeat, so that a late message does not make the peer dead.

@@ -134,7 +134,7 @@ func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
 		return true
 	case m.Stalled != last.Stalled, hasFailureChanged, m.Deputies != last.Deputies:
 		return true
-	case m.Head.Before(last.Head), m.Head.IsZero() != last.Head.IsZero():
+	case m.Head.Before(last.Head), m.Head.IsZero() != last.Head.IsZero(), m.IsUnmoved != last.IsUnmoved:
 		// With the last head, peers could overtake older records, or wait for records that are gone.
 		return true
 	case m.Head.Equal(last.Head), m.hasDeputies() && elapsed < progressInterval:

@@ -60,6 +60,7 @@ type Local struct {
 	Policy
 	Peers        []string
 	Head         time.Time // zero: the queue is empty
+	Changed      time.Time // see Barriers.FindChange
 	Items, Bytes int64
 	HeldBack     bool // the oldest record waits because of the last Plan
 	MayRelay     bool
@@ -67,6 +68,7 @@ type Local struct {
 	IsCutOff     bool // the records wait in other queues, none of which gets a response
 	IsOverloaded bool // the cluster is large and short of CPU time
 	HasGuests    bool // some records are of another node
+	IsUnmoved    bool // see Barriers.FindChange
 	UsesDeputies bool // see MaxDirectPeers; all peers must have the queue
 	Latest       Response
 	Contact
@@ -174,7 +176,8 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 
 	// Messages may be reordered. After a silence any time is accepted, because the peer's
 	// clock may have stepped back.
-	isOvertaken := !m.Sent.IsZero() && m.Sent.Before(p.Sent) && !p.isSilent(now)
+	isOlder := cmp.Or(m.Sent.Compare(p.Sent), m.Started.Compare(p.Started)) < 0
+	isOvertaken := !m.Sent.IsZero() && isOlder && !p.isSilent(now)
 	if isOvertaken {
 		return
 	}
@@ -225,7 +228,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 
 		// The review comes first, so that a peer which times out now no longer limits this plan.
 		plan.Bypassed = t.reviewPeers(l, now)
-		plan.Head, boundBy = t.findOldestHead()
+		plan.Head, boundBy = t.findOldestHead(l)
 		plan.WaitsFor = t.findAwaited(l, now)
 		if t.isDeputy() {
 			bound = plan.Head
@@ -250,7 +253,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	t.recordRecipients(plan.Message, plan.SendTo)
 
 	isOrdered := l.Strict && l.Window > 0
-	isCatchingUp := !plan.Message.Head.IsZero() && !stalled
+	isCatchingUp := !plan.Message.Head.IsZero() && !stalled && !plan.Message.IsUnmoved
 	hasMovingHead := isCatchingUp || len(t.successors) > 0 || !bound.Equal(t.spread.Bound)
 	plan.Busy = plan.Listening || (isOrdered && hasMovingHead)
 	return plan
@@ -311,7 +314,7 @@ func (t *Tracker) hasHead(name string) bool {
 
 // findAwaited returns the peer with the oldest head if that holds back this queue, or one whose deputy this is.
 func (t *Tracker) findAwaited(l Local, now time.Time) string {
-	_, first := t.findOldestHead()
+	_, first := t.findOldestHead(l)
 	if first == "" || (l.HeldBack && t.peers[first].Head.Before(l.Head)) {
 		return first
 	}
@@ -325,14 +328,16 @@ func (t *Tracker) findAwaited(l Local, now time.Time) string {
 }
 
 // findOldestHead returns the oldest head that is not bypassed, and the peer with the oldest one of its own.
-func (t *Tracker) findOldestHead() (head time.Time, first string) {
+func (t *Tracker) findOldestHead(l Local) (head time.Time, first string) {
 	for name, p := range t.peers {
 		if p.Head.IsZero() || !p.bypassed.IsZero() {
 			continue
 		}
-		if head.IsZero() || cmp.Or(p.Head.Compare(head), cmp.Compare(name, first)) < 0 {
+
+		binding := p.findBindingHead(l)
+		if head.IsZero() || cmp.Or(binding.Compare(head), cmp.Compare(name, first)) < 0 {
 			first = name
-			head = p.Head
+			head = binding
 		}
 	}
 

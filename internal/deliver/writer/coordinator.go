@@ -264,6 +264,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		l.Window = 0
 	}
 
+	l.Changed, l.IsUnmoved = qs.stamper.findChange(l.Head)
 	l.HeldBack = l.HeldBack && !l.Relaying
 	return l, heads
 }

@@ -42,6 +42,10 @@ func (s *stamper) stampRecords(recs []queue.Record) {
 	// The coordinator may not have seen a new View yet, and the first record after a change
 	// needs its barrier.
 	s.followViewLocked(now)
+	for i := range recs {
+		s.barriers.RecordWrite(time.UnixMilli(recs[i].MinTime), now)
+	}
+
 	barrier := s.barriers.Next(now)
 	if !barrier.IsZero() {
 		recs[0].Barrier = barrier.UnixMilli()
@@ -105,4 +109,16 @@ func (s *stamper) isSettled(written time.Time) bool {
 	now := time.Now().Truncate(time.Millisecond)
 	s.followViewLocked(now)
 	return s.barriers.IsSettled(written, now)
+}
+
+// findChange returns the result of order.Barriers.FindChange for the present view.
+func (s *stamper) findChange(head time.Time) (change time.Time, isUnmoved bool) {
+	if !s.placesBarriers() {
+		return time.Time{}, false
+	}
+	s.followView()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.barriers.FindChange(head, time.Now())
 }

@@ -160,3 +160,51 @@ func TestABatchThatHasWaitedForAPausedNodeMayBeADuplicate(t *testing.T) {
 		f(6*time.Second, 9)
 	})
 }
+
+// A node that is short of CPU time can neither deliver its backlog nor hand it over in time.
+func TestAStarvedNodeDelaysNoOthersOnceItsMovedSeriesAreDelivered(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.afterCall = func() { time.Sleep(20 * time.Second) }
+		starvedFrom := time.Now().Add(25 * time.Second)
+
+		seconds := f.playTrouble(func(node string) (time.Duration, deliver.Answer) {
+			if node != "b" || time.Now().Before(starvedFrom) {
+				return 0, deliver.Answer{}
+			}
+			return 15 * time.Second, deliver.Answer{}
+		})
+		if seconds >= 10 {
+			t.Errorf("the other nodes were %d s late", seconds)
+		}
+		if moved := f.nodes["b"].status().HandedOver; moved > 0 {
+			t.Errorf("the starved node has handed over %d samples", moved)
+		}
+	})
+}
+
+func TestASlowScrapeThatCrossesAChangeKeepsItsPlaceInTheOrder(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		a := f.start("a", nil)
+		f.wait(3 * time.Minute)
+		began := time.Now().UnixMilli()
+		f.start("b", nil)
+
+		f.wait(30 * time.Second)
+		f.startOutage()
+		f.written["/moved"]++
+		last := queue.Record{Kind: 1, Lanes: 1, Items: 1, MinTime: began, MaxTime: began, Payload: []byte("/moved 0 ")}
+		if err := a.Handlers()[0].Append(t.Context(), last); err != nil {
+			t.Fatal(err)
+		}
+
+		// The new owner is the first to try again.
+		f.wait(20 * time.Second)
+		f.setFault(nil)
+		if err := f.write(t.Context(), "b", "/moved"); err != nil {
+			t.Fatal(err)
+		}
+
+		f.wait(time.Minute)
+		f.checkComplete()
+	})
+}

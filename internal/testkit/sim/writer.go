@@ -158,6 +158,7 @@ func (wr *writer) appendRecord(samples []*sample) {
 
 	for _, s := range samples {
 		s.committed, s.written = true, r.written
+		wr.barriers.RecordWrite(r.written.Add(s.scraped.Sub(n.w.now)), r.written)
 	}
 
 	wr.disk.main.records = append(wr.disk.main.records, r)
@@ -177,6 +178,9 @@ func (wr *writer) localState() order.Local {
 			l.Active = q.findActive(wr.node.clock())
 		}
 	}
+
+	l.HasGuests = len(wr.listQueues()) > 1
+	l.Changed, l.IsUnmoved = wr.barriers.FindChange(l.Head, wr.node.clock())
 
 	l.Relaying = wr.transfer != nil && wr.transfer.relays
 	l.HeldBack = l.HeldBack && !l.Relaying
