@@ -220,8 +220,11 @@ func (d *Detector) Decide(now time.Time, isAside bool) Action {
 		// A node without work may look healthy although its fault remains. The backoff limits how often such
 		// a node takes its targets back and gives them up again.
 		d.returnAt = now.Add(backoff.Delay(minAsideTime, maxAsideTime, d.steps))
-		d.steps++
 	case !isAside && wasAside:
+		// The cluster cancels a step if too many nodes stand aside, which says nothing about this node.
+		if !now.Before(d.returnAt) {
+			d.steps++
+		}
 		d.returnAt = time.Time{}
 		d.returnedAt = now
 	}

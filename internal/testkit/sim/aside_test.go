@@ -308,7 +308,7 @@ func TestClusterRecoversFromAnyMixOfFaults(t *testing.T) {
 			}
 		}
 		return w.checkRecovery(from, 20*time.Second)
-	})
+	}, 989)
 }
 
 func (w *World) causeRandomFault(rnd *rand.Rand) {
