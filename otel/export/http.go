@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,12 +53,7 @@ func (e *httpExporter) Start(ctx context.Context, host component.Host) (err erro
 		return err
 	}
 
-	e.client.CheckRedirect = func(next *http.Request, before []*http.Request) error {
-		if next.Method != http.MethodPost || len(before) >= 10 {
-			return errors.New("the receiver redirects to this page, as for a login: correct endpoint or the credentials")
-		}
-		return nil
-	}
+	e.client.CheckRedirect = httpsend.CheckExporterRedirect
 	return nil
 }
 

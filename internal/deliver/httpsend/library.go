@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -80,4 +81,12 @@ func shortenBody(body []byte) string {
 
 	tailStart := max(deliver.MaxText, len(body)-maxTail)
 	return deliver.Text(body[:deliver.MaxText]) + " … " + deliver.Text(body[tailStart:])
+}
+
+// CheckExporterRedirect is the http.Client.CheckRedirect of the Collector's exporters.
+func CheckExporterRedirect(next *http.Request, before []*http.Request) error {
+	if next.Method != http.MethodPost || len(before) >= 10 {
+		return errors.New("the receiver redirects to this page, as for a login: correct endpoint or the credentials")
+	}
+	return nil
 }

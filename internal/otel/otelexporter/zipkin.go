@@ -3,7 +3,6 @@ package otelexporter
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -55,12 +54,7 @@ func (e *zipkinExporter) Start(ctx context.Context, host component.Host) (err er
 		return err
 	}
 
-	e.client.CheckRedirect = func(next *http.Request, before []*http.Request) error {
-		if next.Method != http.MethodPost || len(before) >= 10 {
-			return errors.New("the receiver redirects to this page, as for a login: correct endpoint or the credentials")
-		}
-		return nil
-	}
+	e.client.CheckRedirect = httpsend.CheckExporterRedirect
 	return nil
 }
 
