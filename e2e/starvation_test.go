@@ -222,56 +222,88 @@ func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
 		d.configure(strings.Join(kept, "\n"))
 		d.signal(syscall.SIGHUP)
 	}
+	return c
+}
 
-	// The samples of the 64 seconds after a change wait for each other, and must be delivered by then.
-	// Single nodes get the same time, so that both have adapted their lanes and heaps.
+// awaitRest waits until the nodes have adapted their lanes and heaps, and no barrier of a change is due.
+func (c *cluster) awaitRest() {
 	countMoves := func() int { return len(c.node("a").grepLog("moving targets")) }
 	for before := -1; before != countMoves(); c.wait(75 * time.Second) {
 		before = countMoves()
 	}
-	return c
 }
 
-// Each node may use half of the CPU time that a fifth of the targets needs.
+// countStarvedScrapes limits the CPU time of all nodes, and returns the scrapes that each group delivers in a period.
+func countStarvedScrapes(cores float64, period time.Duration, groups ...*cluster) (scrapes []int64) {
+	for _, c := range groups {
+		for _, d := range c.nodes {
+			d.limitCPU(cores)
+		}
+	}
+	groups[0].wait(15 * time.Second)
+
+	for _, c := range groups {
+		scrapes = append(scrapes, -c.receiver.Report().Scrapes)
+	}
+	groups[0].wait(period)
+	for i, c := range groups {
+		scrapes[i] += c.receiver.Report().Scrapes
+	}
+	return scrapes
+}
+
+// findHalfLimit returns the CPU limit that allows half of the scrapes. Half of the usual CPU time may allow
+// more, because a node that is behind wakes less often.
+func (c *cluster) findHalfLimit() (cores float64) {
+	c.wait(30 * time.Second)
+	needed, _ := c.measureUsage(10 * time.Second)
+
+	share := float64(countStarvedScrapes(needed/2, 20*time.Second, c)[0]) / 2000
+	return needed / 2 * (0.5 / share)
+}
+
+// checkShortage checks that the status names the shortage of CPU time, and returns all of its codes.
+func (c *cluster) checkShortage() (codes []condition.Code) {
+	c.t.Helper()
+	c.waitUntil(time.Minute, "the status responds", func() (ok bool) {
+		codes, ok = c.node("a").listProblemCodes()
+		return ok
+	})
+
+	if !slices.Contains(codes, condition.CPUShortage) {
+		c.t.Errorf("the status does not name the shortage of CPU time: %v", codes)
+	}
+	return codes
+}
+
+// Each node may use the CPU time for half of the scrapes of a fifth of the targets. The single nodes run
+// beside the cluster, because the speed of a machine varies.
 func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
 	long.Require(t)
 
 	var limit float64
-	measure := func(name string, isClustered bool) (scrapes int64) {
+	t.Run("limit", func(t *testing.T) { limit = startHeavyNodes(t, false).findHalfLimit() })
+
+	f := func(name string, warmUp func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
-			c := startHeavyNodes(t, isClustered)
-			if limit == 0 {
-				needed, _ := c.measureUsage(10 * time.Second)
-				limit = needed / 2
-			}
-			for _, d := range c.nodes {
-				d.limitCPU(limit)
-			}
-			c.wait(15 * time.Second)
+			single := startHeavyNodes(t, false)
+			clustered := startHeavyNodes(t, true)
+			warmUp(clustered)
 
-			before := c.receiver.Report().Scrapes
-			c.wait(time.Minute)
-			scrapes = c.receiver.Report().Scrapes - before
-
-			var codes []condition.Code
-			c.waitUntil(time.Minute, "the status responds", func() (ok bool) {
-				codes, ok = c.node("a").listProblemCodes()
-				return ok
-			})
-
-			t.Logf("%d of 6000 scrapes were delivered with %.3f cores each; problems: %v", scrapes, limit, codes)
-			if !slices.Contains(codes, condition.CPUShortage) {
-				t.Error("the status does not name the shortage of CPU time")
+			// The rate of a node varies by a third for half a minute at a time, with its catch-ups.
+			scrapes := countStarvedScrapes(limit, 2*time.Minute, single, clustered)
+			t.Logf("with %.3f cores each, single nodes deliver %d of 12000 scrapes, and the cluster %d", limit, scrapes[0], scrapes[1])
+			if 10*scrapes[1] < 9*scrapes[0] {
+				t.Error("want at least 90 %")
 			}
-			if !isClustered && slices.Contains(codes, condition.QueueBehind) {
-				t.Error("the node scrapes more than it delivers")
+
+			clustered.checkShortage()
+			if slices.Contains(single.checkShortage(), condition.QueueBehind) {
+				t.Error("a single node scrapes more than it delivers")
 			}
 		})
-		return scrapes
 	}
 
-	single := measure("single", false)
-	if clustered := measure("clustered", true); 10*clustered < 9*single {
-		t.Errorf("the cluster delivers %d scrapes, and single nodes %d", clustered, single)
-	}
+	f("at rest", (*cluster).awaitRest)
+	f("after a change", func(c *cluster) { c.wait(20 * time.Second) })
 }
