@@ -139,8 +139,8 @@ func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
 		return true
 	case m.Head.Equal(last.Head), m.hasDeputies() && elapsed < progressInterval:
 		return false
-	case !p.Strict:
-		// Peers may be a quarter of the window ahead. An update after a third of that keeps them sending.
+	case !p.Strict, m.IsUnmoved:
+		// Only the window limits the peers, to a quarter of it. An update after a third of that keeps them sending.
 		return m.Head.Sub(last.Head) > p.Window/12
 	}
 
