@@ -172,7 +172,8 @@ func (d *divvy) limitCPU(cores float64) {
 		t.Skipf("needs a control group: %v", err)
 	}
 	t.Cleanup(func() {
-		d.kill()
+		_ = d.cmd.Process.Kill() // the cleanup of a later limit may have ended it
+		d.awaitExit(5 * time.Second)
 		check(t, os.Remove(group))
 	})
 
@@ -181,7 +182,8 @@ func (d *divvy) limitCPU(cores float64) {
 	check(t, os.WriteFile(filepath.Join(group, "cgroup.procs"), fmt.Append(nil, d.cmd.Process.Pid), 0))
 }
 
-// startHeavyNodes starts five nodes with a million series, which they share or divide evenly.
+// startHeavyNodes starts five nodes with 1.6 million series, which they share or divide evenly. Membership costs
+// each node about 0.003 cores, which would be a tenth of its limit with a million.
 func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
 	names := nameNodes(5)
 	c := newCluster(t, len(names))
@@ -189,7 +191,7 @@ func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
 	// The usual receiver keeps every sample.
 	c.targets.Close()
 	c.stopReceiver()
-	c.fleet = testbed.NewFleet(testbed.FleetConfig{Targets: 200, Series: 5000, Gzip: true, Precompress: true})
+	c.fleet = testbed.NewFleet(testbed.FleetConfig{Targets: 200, Series: 8000, Gzip: true, Precompress: true})
 	c.receiver = testbed.NewReceiver(testbed.ReceiverConfig{})
 	c.targets = c.serve(c.host+":29100", c.fleet)
 	c.startReceiver()
@@ -282,7 +284,15 @@ func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
 	long.Require(t)
 
 	var limit float64
-	t.Run("limit", func(t *testing.T) { limit = startHeavyNodes(t, false).findHalfLimit() })
+	t.Run("single nodes stay current", func(t *testing.T) {
+		c := startHeavyNodes(t, false)
+		limit = c.findHalfLimit()
+
+		t.Logf("%d of 6000 scrapes were delivered", countStarvedScrapes(limit, time.Minute, c)[0])
+		if slices.Contains(c.checkShortage(), condition.QueueBehind) {
+			t.Error("the node scrapes more than it delivers")
+		}
+	})
 
 	f := func(name string, warmUp func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
@@ -298,9 +308,7 @@ func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
 			}
 
 			clustered.checkShortage()
-			if slices.Contains(single.checkShortage(), condition.QueueBehind) {
-				t.Error("a single node scrapes more than it delivers")
-			}
+			single.checkShortage()
 		})
 	}
 
