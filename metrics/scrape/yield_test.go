@@ -14,7 +14,8 @@ func TestLateScrapesYieldUntilTheProcessIsIdle(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			sleep := func(d time.Duration) {
-				if busySteps--; busySteps >= 0 {
+				busySteps--
+				if busySteps >= 0 {
 					d = 100 * ms
 				}
 				time.Sleep(d)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -164,7 +165,7 @@ func TestABatchThatHasWaitedForAPausedNodeMayBeADuplicate(t *testing.T) {
 // A node that is short of CPU time can neither deliver its backlog nor hand it over in time.
 func TestAStarvedNodeDelaysNoOthersOnceItsMovedSeriesAreDelivered(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
-		f.afterCall = func() { time.Sleep(20 * time.Second) }
+		f.afterCall = func() { backoff.Sleep(t.Context(), 20*time.Second) }
 		starvedFrom := time.Now().Add(25 * time.Second)
 
 		seconds := f.playTrouble(func(node string) (time.Duration, deliver.Answer) {
