@@ -12,11 +12,11 @@ const (
 	minYieldWork = 10 * time.Millisecond
 	maxYieldStep = 20 * time.Millisecond // leaves time to use a CPU quota, whose period is 100 ms
 
-	// maxYieldFactor leaves scrapes a ninth of the time. With a third, backlogs still grew.
+	// maxYieldFactor leaves scrapes a ninth of the time. Sending a backlog needs most of the rest.
 	maxYieldFactor = 8
 )
 
-// A yielder lets other goroutines run before late scrapes. Otherwise a node that is short of CPU time would
+// A yielder lets other goroutines run after late scrapes. Otherwise a node that is short of CPU time would
 // scrape more than it can deliver, and its peers would wait for that backlog. It is safe for concurrent use.
 type yielder struct{ work atomic.Int64 } // nanoseconds since the last yield
 

@@ -124,7 +124,7 @@ func (m *Message) setBacklog(l Local) {
 	if l.Window > 0 {
 		m.Head = l.Head
 		m.Active = l.Active
-		m.IsUnmoved = l.IsUnmoved && !l.HasGuests && !l.UsesDeputies // a bound would outlive a change
+		m.IsUnmoved = l.IsUnmoved && !l.HasGuests && !l.UsesDeputies // deputies may learn of a change late
 	}
 }
 

@@ -26,7 +26,7 @@ const (
 	// so prolongs the hold.
 	maxClockSkew = 500 * time.Millisecond
 
-	// noticeTime is the time within which a running node learns of a change.
+	// noticeTime is the time within which a node learns of a change; it exceeds the 3 s to detect a failed host.
 	noticeTime = 4 * time.Second
 
 	// lateStart is the time after a change until which a busy node may begin the last scrape of a target.
