@@ -214,5 +214,5 @@ broken:
 	expectRun(t, dir, nil, []string{"steps", "quick+broken"}, false, "== make broken\nthe cause", "FAILED  quick+broken")
 	expectRun(t, dir, nil, []string{"steps", "quick+broken+quick"}, false, "make broken: exit status 2\n\n== make quick")
 	expectRun(t, dir, nil, []string{"steps", "broken,quick"}, false, "== make quick", "FAILED  broken,quick")
-	expectRun(t, dir, nil, []string{"steps", "broken+quick"}, false, "FAILED  broken+quick")
+	expectRun(t, dir, nil, []string{"steps", "broken+quick"}, false, "FAILED  broken+quick", "Problems:\n  make broken: exit")
 }

@@ -48,8 +48,11 @@ func runStep(name string) (ci.Step, error) {
 	defer reports.Close()
 
 	start := time.Now()
-	step := ci.Step{Name: name, Failed: runTargets(name, reports.Name()) != nil}
-	step.Elapsed = time.Since(start)
+	err = runTargets(name, reports.Name())
+	step := ci.Step{Name: name, Elapsed: time.Since(start), Failed: err != nil}
+	if err != nil {
+		step.Reports = []ci.Report{{Problems: strings.Split(err.Error(), "\n")}}
+	}
 
 	for decoder := json.NewDecoder(reports); decoder.More(); {
 		var r ci.Report
@@ -73,11 +76,11 @@ func runTargets(step, reportPath string) error {
 		cmd.Stderr = output
 
 		fmt.Fprintf(output, "\n== make %s\n", target)
-		err := cmd.Run()
-		if err != nil {
+		if err := cmd.Run(); err != nil {
 			fmt.Fprintf(output, "make %s: %v\n", target, err)
+			return fmt.Errorf("make %s: %w", target, err)
 		}
-		return err
+		return nil
 	}
 
 	targets := strings.Split(step, "+")
