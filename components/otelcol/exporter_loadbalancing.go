@@ -249,19 +249,7 @@ func (b *balancer) Run(ctx context.Context) error {
 	defer cancel()
 
 	group.Go(func() {
-		for ctx.Err() == nil {
-			find, changed := b.finder.Get()
-			runCtx, stop := context.WithCancel(ctx)
-			finderGroup := supervise.NewGroup(ctx)
-			finderGroup.Go(func() { find(runCtx, b.members) })
-
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-			stop()
-			finderGroup.Wait()
-		}
+		supervise.RunLatest(ctx, b.finder.Get, func(ctx context.Context, find memberFinder) { find(ctx, b.members) })
 	})
 	return b.engine.Run(ctx)
 }

@@ -63,7 +63,7 @@ func (a *receiveArguments) buildServerSettings() listen.Settings {
 type receiveHTTP struct {
 	env      component.Env
 	receiver *receive.Receiver
-	server   *listen.Server
+	*listen.Server
 }
 
 // newReceiveHTTP builds the component. The server does not listen until Run.
@@ -79,10 +79,10 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
 
-	if r.server, err = listen.New(env.Log, a.buildServerSettings(), m, r.receiver); err != nil {
+	if r.Server, err = listen.New(env.Log, a.buildServerSettings(), m, r.receiver); err != nil {
 		return nil, err
 	}
-	r.server.Memory = env.Memory
+	r.Memory = env.Memory
 
 	r.warnIgnoredGRPC(a)
 	return r, nil
@@ -107,7 +107,7 @@ func (r *receiveHTTP) warnIgnoredGRPC(a receiveArguments) {
 // Update restarts the server only if its arguments have changed. Requests in progress finish with
 // the old arguments.
 func (r *receiveHTTP) Update(a receiveArguments) error {
-	if err := r.server.Update(a.buildServerSettings()); err != nil {
+	if err := r.Server.Update(a.buildServerSettings()); err != nil {
 		return err
 	}
 
@@ -116,14 +116,8 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 	return nil
 }
 
-// HasStarted implements component.Listener.
-func (r *receiveHTTP) HasStarted() bool { return r.server.HasStarted() }
-
 // Run serves until ctx is done.
 func (r *receiveHTTP) Run(ctx context.Context) error {
-	r.server.Run(ctx)
+	r.Server.Run(ctx)
 	return nil
 }
-
-// Health is unhealthy while the server cannot listen.
-func (r *receiveHTTP) Health() component.Health { return r.server.Health() }

@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 )
 
 // routes are the values of the label route, by path.
@@ -54,12 +56,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		m.dropped.WithLabelValues(reason)
 	}
 
-	if reg != nil {
-		for _, c := range []prometheus.Collector{m.written, m.dropped, m.inflight} {
-			// Metrics that another instance has already registered are kept.
-			_ = reg.Register(c)
-		}
-	}
+	ownmetrics.Register(reg, m.written, m.dropped, m.inflight)
 	return m
 }
 

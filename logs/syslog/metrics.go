@@ -1,6 +1,10 @@
 package syslog
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+)
 
 // Metrics holds the metrics that all listeners of a component share.
 type Metrics struct {
@@ -13,12 +17,7 @@ type Metrics struct {
 // number of datagrams that the kernel dropped before they were read.
 func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "loki_source_syslog_" + name, Help: help})
-		if reg != nil {
-			// If another instance has registered the metric, that registration stays.
-			_ = reg.Register(c)
-		}
-		return c
+		return ownmetrics.NewCounter(reg, "loki_source_syslog_"+name, help)
 	}
 
 	m := &Metrics{
@@ -39,9 +38,7 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 		Name: "loki_source_syslog_udp_dropped_datagrams_total",
 		Help: "Total number of datagrams that the kernel dropped because they came faster than they were read",
 	}, kernel)
-	if reg != nil {
-		_ = reg.Register(m.kernel)
-	}
+	ownmetrics.Register(reg, m.kernel)
 	return m
 }
 

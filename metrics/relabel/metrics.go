@@ -4,27 +4,24 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 )
 
 // metrics holds the metrics, under the names that existing dashboards use. The "cache" in these
 // names is the set of resolved series: a sample of a resolved series is a hit, and a Resolve is a
 // miss.
 type metrics struct {
-	all                   []prometheus.Collector
 	processed, written    prometheus.Counter
 	hits, misses, deletes prometheus.Counter
 	forwarded             prometheus.Counter
 	latency               prometheus.Histogram
 }
 
-// newMetrics returns the metrics of r, not registered yet.
-func newMetrics(r *Rules) *metrics {
+// newMetrics returns the metrics of r, registered unless registry is nil.
+func newMetrics(r *Rules, registry prometheus.Registerer) *metrics {
 	m := &metrics{}
-	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-		m.all = append(m.all, c)
-		return c
-	}
+	counter := func(name, help string) prometheus.Counter { return ownmetrics.NewCounter(registry, name, help) }
 
 	m.processed = counter("prometheus_relabel_metrics_processed", "Samples received, and each dropped series once.")
 	m.written = counter("prometheus_relabel_metrics_written", "Samples that were forwarded.")
@@ -44,7 +41,7 @@ func newMetrics(r *Rules) *metrics {
 		Name: "prometheus_relabel_cache_size",
 		Help: "Series whose labels are known.",
 	}, func() float64 { return float64(r.holds.countHolds()) })
-	m.all = append(m.all, m.latency, size)
+	ownmetrics.Register(registry, m.latency, size)
 	return m
 }
 

@@ -29,7 +29,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/enrich"
@@ -80,8 +79,7 @@ func New(cfg Config) *Rules {
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
 	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 
-	r.metrics = newMetrics(r)
-	ownmetrics.Register(cfg.Registry, r.metrics.all...)
+	r.metrics = newMetrics(r, cfg.Registry)
 	return r
 }
 

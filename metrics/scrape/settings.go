@@ -9,9 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
-	"time"
 
-	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
@@ -105,11 +103,8 @@ func (s *settings) inheritFrom(before *settings) {
 const userAgent = "divvy"
 
 // newClient returns the HTTP client of a pool. It keeps connections alive.
-//
-// The client of prometheus/common traces each connection, which takes 10 KB of memory per target. A
-// pool that needs none of its features gets a plain transport instead.
 func newClient(cfg *Config) (*http.Client, error) {
-	client, err := buildClient(cfg)
+	client, err := httpauth.NewScrapeClient(cfg.HTTP, cfg.JobName, cfg.Dial, 1000) // as in prometheus/common
 	if err != nil {
 		return nil, err
 	}
@@ -136,52 +131,12 @@ func rejectPrivateRedirects(isPrivate func(addr string) bool) func(*http.Request
 	}
 }
 
-func buildClient(cfg *Config) (*http.Client, error) {
-	if isPlainHTTPConfig(cfg) {
-		return newPlainClient(cfg), nil
-	}
-
-	var opts []config.HTTPClientOption
-	if cfg.Dial != nil {
-		opts = append(opts, config.WithDialContextFunc(config.DialContextFunc(cfg.Dial)))
-	}
-	return httpauth.NewClient(cfg.HTTP, cfg.JobName, opts...)
-}
-
-// isPlainHTTPConfig reports whether cfg has no authentication, proxy or TLS settings.
-func isPlainHTTPConfig(cfg *Config) bool {
-	plain := config.HTTPClientConfig{FollowRedirects: cfg.HTTP.FollowRedirects, EnableHTTP2: cfg.HTTP.EnableHTTP2}
-	return reflect.DeepEqual(cfg.HTTP, plain)
-}
-
 // chooseDialer returns cfg.Dial, or a default.
 func chooseDialer(cfg *Config) fetch.Dial {
 	if cfg.Dial != nil {
 		return cfg.Dial
 	}
 	return (&net.Dialer{}).DialContext
-}
-
-// newPlainClient returns a client without authentication, proxy or TLS settings, with the
-// connection limits of prometheus/common. The per-connection buffers are small, because requests
-// are small and body reads bypass the buffer.
-func newPlainClient(cfg *Config) *http.Client {
-	client := &http.Client{Transport: &http.Transport{
-		DialContext:         chooseDialer(cfg),
-		DisableCompression:  true,
-		ForceAttemptHTTP2:   cfg.HTTP.EnableHTTP2,
-		MaxIdleConns:        20000,
-		MaxIdleConnsPerHost: 1000,
-		IdleConnTimeout:     5 * time.Minute,
-		TLSHandshakeTimeout: 10 * time.Second,
-		WriteBufferSize:     1 << 10,
-		ReadBufferSize:      1 << 10,
-	}}
-
-	if !cfg.HTTP.FollowRedirects {
-		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	}
-	return client
 }
 
 // A seriesConfig has the fields of a Config that may affect the labels or the meaning of series. A

@@ -2,12 +2,8 @@ package scrape
 
 import (
 	"log/slog"
-	"net"
 	"net/http"
 	"reflect"
-	"time"
-
-	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 )
@@ -40,47 +36,11 @@ func newSettings(cfg Config, before *poolSettings) (*poolSettings, error) {
 		s.client = before.client
 		return s, nil
 	}
+
+	// A slot makes several concurrent requests to a target, but only one connection is worth keeping.
 	var err error
-	s.client, err = newClient(&cfg)
+	s.client, err = httpauth.NewScrapeClient(cfg.HTTP, cfg.JobName, cfg.Dial, 1)
 	return s, err
 }
 
 const userAgent = "divvy"
-
-// newClient returns the HTTP client of a pool.
-//
-// A slot makes several concurrent requests to a target, but only one connection is worth keeping
-// for the next slot, so a pool keeps one per target, with small buffers. The Prometheus library's
-// client keeps all of them, with traces, at a cost of about 100 kB per target. It is used only if
-// the configuration needs its features.
-func newClient(cfg *Config) (*http.Client, error) {
-	plain := config.HTTPClientConfig{FollowRedirects: cfg.HTTP.FollowRedirects, EnableHTTP2: cfg.HTTP.EnableHTTP2}
-	if !reflect.DeepEqual(cfg.HTTP, plain) {
-		var opts []config.HTTPClientOption
-		if cfg.Dial != nil {
-			opts = append(opts, config.WithDialContextFunc(config.DialContextFunc(cfg.Dial)))
-		}
-		return httpauth.NewClient(cfg.HTTP, cfg.JobName, opts...)
-	}
-
-	dial := cfg.Dial
-	if dial == nil {
-		dial = (&net.Dialer{}).DialContext
-	}
-	client := &http.Client{Transport: &http.Transport{
-		DialContext:         dial,
-		DisableCompression:  true,
-		ForceAttemptHTTP2:   cfg.HTTP.EnableHTTP2,
-		MaxIdleConns:        20000,
-		MaxIdleConnsPerHost: 1,
-		IdleConnTimeout:     5 * time.Minute,
-		TLSHandshakeTimeout: 10 * time.Second,
-		WriteBufferSize:     1 << 10,
-		ReadBufferSize:      1 << 10,
-	}}
-
-	if !cfg.HTTP.FollowRedirects {
-		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	}
-	return client, nil
-}

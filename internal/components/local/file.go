@@ -97,28 +97,11 @@ func (f *localFile) Update(a localFileArguments) error {
 
 // Run watches the file until ctx is done.
 func (f *localFile) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		a, changed := f.args.Get()
-		f.watchFile(ctx, a, changed)
-	}
+	supervise.RunLatest(ctx, f.args.Get, f.watchFile)
 	return nil
 }
 
-// watchFile watches the file until ctx is done or the arguments change.
-func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed <-chan struct{}) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	wg := supervise.NewGroup(ctx)
-	defer wg.Wait()
-	wg.Go(func() {
-		defer cancel()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	})
-
+func (f *localFile) watchFile(ctx context.Context, a localFileArguments) {
 	conf := local.Config{Path: a.Filename, Every: a.PollFrequency, Poll: a.Detector == "poll", Log: f.log}
 	local.Watch(ctx, conf, func() {
 		if err := f.exportContent(a); err != nil && f.out.Fail(err) {

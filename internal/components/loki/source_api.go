@@ -87,7 +87,7 @@ func (m messageSize) String() string {
 type sourceAPI struct {
 	env      component.Env
 	receiver *receive.Receiver
-	server   *listen.Server
+	*listen.Server
 }
 
 // newSourceAPI builds the component. The server does not listen until Run.
@@ -100,10 +100,10 @@ func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArgu
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
 
-	if s.server, err = listen.New(env.Log, a.buildServerSettings(), m, s.receiver); err != nil {
+	if s.Server, err = listen.New(env.Log, a.buildServerSettings(), m, s.receiver); err != nil {
 		return nil, err
 	}
-	s.server.Memory = env.Memory
+	s.Memory = env.Memory
 
 	s.warnIgnoredGRPC(a)
 	return s, nil
@@ -137,7 +137,7 @@ func (s *sourceAPI) warnIgnoredGRPC(a apiArguments) {
 // Update restarts the server only if its arguments have changed. Requests in progress finish with
 // the old arguments.
 func (s *sourceAPI) Update(a apiArguments) error {
-	if err := s.server.Update(a.buildServerSettings()); err != nil {
+	if err := s.Server.Update(a.buildServerSettings()); err != nil {
 		return err
 	}
 
@@ -146,14 +146,8 @@ func (s *sourceAPI) Update(a apiArguments) error {
 	return nil
 }
 
-// HasStarted implements component.Listener.
-func (s *sourceAPI) HasStarted() bool { return s.server.HasStarted() }
-
 // Run serves until ctx is done and the requests in progress have finished.
 func (s *sourceAPI) Run(ctx context.Context) error {
-	s.server.Run(ctx)
+	s.Server.Run(ctx)
 	return nil
 }
-
-// Health is unhealthy while the server cannot listen.
-func (s *sourceAPI) Health() component.Health { return s.server.Health() }

@@ -100,7 +100,7 @@ func (s *sourceSyslog) Losses() []status.Loss { return CollectLosses(s.metrics.L
 // Sources returns the server.
 func (s *sourceAPI) Sources() []status.Source {
 	lines, waiting := s.receiver.Status()
-	source := s.server.DescribeSource(lines)
+	source := s.Server.DescribeSource(lines)
 	source.Lag = ComputeLag(waiting)
 	return []status.Source{source}
 }

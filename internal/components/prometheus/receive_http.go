@@ -81,7 +81,7 @@ func (a *receiveArguments) serverSettings() listen.Settings {
 type receiveHTTP struct {
 	env      component.Env
 	receiver *receive.Receiver
-	server   *listen.Server
+	*listen.Server
 }
 
 // newReceiveHTTP builds the component. Run opens the port.
@@ -100,10 +100,10 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 
 	mux := http.NewServeMux()
 	mux.Handle(receive.Path, r.receiver)
-	if r.server, err = listen.New(env.Log, a.serverSettings(), m, mux); err != nil {
+	if r.Server, err = listen.New(env.Log, a.serverSettings(), m, mux); err != nil {
 		return nil, err
 	}
-	r.server.Memory = env.Memory
+	r.Memory = env.Memory
 
 	r.warnOfIgnoredArguments(a)
 	return r, nil
@@ -133,16 +133,13 @@ func (r *receiveHTTP) warnOfIgnoredArguments(a receiveArguments) {
 // Update restarts the server only if its arguments changed. In-flight requests finish on the old
 // server.
 func (r *receiveHTTP) Update(a receiveArguments) error {
-	if err := r.server.Update(a.serverSettings()); err != nil {
+	if err := r.Server.Update(a.serverSettings()); err != nil {
 		return err
 	}
 
 	r.warnOfIgnoredArguments(a)
 	return r.receiver.Update(r.receiverConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
 }
-
-// HasStarted implements component.Listener.
-func (r *receiveHTTP) HasStarted() bool { return r.server.HasStarted() }
 
 // Run serves; the receiver outlives the last request.
 func (r *receiveHTTP) Run(ctx context.Context) error {
@@ -152,9 +149,6 @@ func (r *receiveHTTP) Run(ctx context.Context) error {
 	defer cancel()
 
 	wg.Go(func() { r.receiver.Run(receiverCtx) })
-	r.server.Run(ctx)
+	r.Server.Run(ctx)
 	return nil
 }
-
-// Health reports the component as unhealthy while the server cannot listen.
-func (r *receiveHTTP) Health() component.Health { return r.server.Health() }

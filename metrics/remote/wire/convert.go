@@ -65,7 +65,7 @@ func (p *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 		case 2:
 			out = appendMessage(out, 2, value)
 		case 3:
-			out = appendMessage(out, 4, p.upgradeExemplar(value))
+			out = appendMessage(out, 4, symbolizeExemplar(value, p.appendPair))
 		case 4:
 			out = appendMessage(out, 3, value)
 		}
@@ -78,27 +78,6 @@ func (p *plainSymbols) appendPair(refs, label []byte) []byte {
 	var pair [2]string
 	eachField(appendMessage(nil, 1, label), func(num protowire.Number, v []byte) { pair[(num-1)&1] = string(v) })
 	return appendVarint(appendVarint(refs, p.intern(pair[0])), p.intern(pair[1]))
-}
-
-// upgradeExemplar converts a 1.0 exemplar to 2.0. Only the labels differ.
-func (p *plainSymbols) upgradeExemplar(msg []byte) []byte {
-	var refs, rest []byte
-	for len(msg) > 0 {
-		num, _, n := protowire.ConsumeField(msg)
-		if n < 0 {
-			break
-		}
-
-		if num == 1 {
-			_, _, head := protowire.ConsumeTag(msg)
-			label, _ := protowire.ConsumeBytes(msg[head:n])
-			refs = p.appendPair(refs, label)
-		} else {
-			rest = append(rest, msg[:n]...)
-		}
-		msg = msg[n:]
-	}
-	return append(appendMessage(nil, 1, refs), rest...)
 }
 
 // appendDowngraded appends the 2.0 series s encoded as 1.0.

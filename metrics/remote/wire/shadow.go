@@ -175,7 +175,8 @@ func symbolizeSeries(refs, rest, s []byte, ref func([]byte) uint64) (_, _ []byte
 		case 2, 3:
 			rest = appendMessage(rest, byte(num), value)
 		case 4:
-			rest = appendMessage(rest, 4, symbolizeExemplar(value, ref))
+			appendRefs := func(refs, label []byte) []byte { return appendLabelRefs(refs, label, ref) }
+			rest = appendMessage(rest, 4, symbolizeExemplar(value, appendRefs))
 		case 5:
 			rest = appendMessage(rest, 5, symbolizeMetadata(value, ref))
 		}
@@ -190,8 +191,8 @@ func appendLabelRefs(refs, msg []byte, ref func([]byte) uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendVarint(refs, ref(name)), ref(value))
 }
 
-// symbolizeExemplar returns an Exemplar with references.
-func symbolizeExemplar(msg []byte, ref func([]byte) uint64) []byte {
+// symbolizeExemplar converts a 1.0 exemplar to 2.0. Only the labels differ.
+func symbolizeExemplar(msg []byte, appendRefs func(refs, label []byte) []byte) []byte {
 	var refs, rest []byte
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)
@@ -201,8 +202,8 @@ func symbolizeExemplar(msg []byte, ref func([]byte) uint64) []byte {
 
 		if num == 1 {
 			_, _, head := protowire.ConsumeTag(msg)
-			lset, _ := protowire.ConsumeBytes(msg[head:n])
-			refs = appendLabelRefs(refs, lset, ref)
+			label, _ := protowire.ConsumeBytes(msg[head:n])
+			refs = appendRefs(refs, label)
 		} else {
 			rest = append(rest, msg[:n]...)
 		}
