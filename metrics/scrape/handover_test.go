@@ -2,6 +2,7 @@ package scrape
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -507,4 +508,52 @@ func TestStoppedPoolIgnoresMessages(t *testing.T) {
 		}
 		time.Sleep(interval)
 	})
+}
+
+// The new owner holds its first samples only for holdTime. Later ones of the old owner would be rejected, or
+// would make the receiver reject those of the new owner.
+func TestStarvedNodeSkipsTheScrapesThatTheNewOwnerHasOvertaken(t *testing.T) {
+	f := func(afterMove time.Duration, wantKept int) {
+		runCluster(t, 1, func(c *testCluster) {
+			name := c.nextOwner("h0:80")
+			key := owner.TargetKey(makeTargets("h0:80")[0])
+			lastSlot := owner.NextSlot(key, interval, time.Now().Round(0))
+			before := len(c.points("h0:80", "up"))
+
+			var walks []*walk.Walk
+			pool := c.node(name).pool
+			for range cap(pool.commons.walks) { // blocks the processing of all pages
+				walks = append(walks, <-pool.commons.walks)
+			}
+
+			time.Sleep(time.Until(lastSlot))
+			c.join(findNewOwner(c, key))
+			time.Sleep(time.Until(lastSlot.Add(interval + afterMove)))
+			for _, w := range walks {
+				pool.commons.walks <- w
+			}
+			time.Sleep(time.Second)
+
+			points := c.points("h0:80", "up")[before:]
+			missed := c.sumMetric("divvy_scrape_slots_missed_total")
+			if len(points) != wantKept || int(missed) != 2-wantKept {
+				t.Errorf("after %s, %d scrapes were kept and %v missed; want %d of 2", afterMove, len(points), missed, wantKept)
+			}
+			c.expectNoMarkers()
+		})
+	}
+
+	f(time.Second/2, 2)
+	f(holdTime+time.Second, 1)
+}
+
+// findNewOwner returns the name of a node that would own the key if it joined.
+func findNewOwner(c *testCluster, key owner.Key) string {
+	for i := 0; ; i++ {
+		candidate := owner.Member{Name: fmt.Sprint("n", i)}
+		view := owner.NewView(append(slices.Collect(maps.Values(c.members)), candidate)...)
+		if m, _ := view.Owner(key, time.Now()); m.Name == candidate.Name {
+			return m.Name
+		}
+	}
 }

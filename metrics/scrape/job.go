@@ -106,6 +106,10 @@ func (j *job) checkOverdue() error {
 	wall := now.Round(0).Sub(j.scheduledAt.Round(0)) // advances while the machine sleeps
 	isOverdue := max(wall, now.Sub(j.scheduledAt)) > j.queued+j.id.Timeout+gracePeriod
 
+	if j.isOvertaken(now) {
+		return errOverdue
+	}
+
 	view := j.set.cfg.View.Load()
 	if !isOverdue || len(view.Members()) <= 1 {
 		return nil
@@ -123,4 +127,17 @@ func (j *job) checkOverdue() error {
 		return errOverdue
 	}
 	return nil
+}
+
+// isOvertaken reports whether the target has moved, and the scrape is too late to precede those of the new
+// owner. A strict receiver would reject the samples of one of the two nodes.
+func (j *job) isOvertaken(now time.Time) bool {
+	late := j.late + max(j.start.Sub(j.scheduledAt), now.Sub(j.scheduledAt)-holdTime)
+	if late < j.id.Interval {
+		return false
+	}
+
+	slot := j.slot.Add(late.Truncate(j.id.Interval))
+	newOwner, hasOwner := j.id.findOwner(j.set.cfg.View.Load(), slot)
+	return hasOwner && !isSelf(newOwner, j.set.cfg.Self)
 }

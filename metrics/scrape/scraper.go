@@ -76,6 +76,9 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
 
 	w := <-s.commons.walks // limits concurrency to the number of processors
 	defer func() { s.commons.walks <- w }()
+	if j.isOvertaken(time.Now()) {
+		return walk.Result{Err: errOverdue}
+	}
 	if start := time.Now(); start.Sub(j.scheduledAt) > lateScrape {
 		defer func() { s.commons.yielder.yieldAfter(time.Since(start), time.Sleep) }()
 	}
