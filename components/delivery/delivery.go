@@ -49,6 +49,7 @@ func NewCluster(env component.Env) *writer.Cluster {
 		Peers:           func() []string { return listPeers(env) },
 		Send:            env.SendMessage,
 		IsOverloaded:    env.IsOverloaded,
+		ListStarved:     env.ListStarved,
 		Call:            env.HandOver,
 		HandoverTimeout: env.HandOverTimeout,
 		Leaving:         env.Leaving,

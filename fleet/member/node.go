@@ -155,6 +155,12 @@ func (n *Node) IsOverloaded() (isOverloaded bool) {
 	return isOverloaded
 }
 
+// ListStarved returns [roster.Roster.ListStarved].
+func (n *Node) ListStarved() (names []string) {
+	n.state.withRoster(func(r *roster.Roster, now time.Time) { names = r.ListStarved(now) })
+	return names
+}
+
 // Self returns the entry of this node.
 func (n *Node) Self() (self roster.Entry) {
 	n.state.withRoster(func(r *roster.Roster, _ time.Time) { self = r.Self() })

@@ -199,5 +199,6 @@ func (s *peerServer) handleMessage(ctx context.Context, msg roster.Message) rost
 	p := s.state.currentPulse()
 	reply.Clock = p.Clock
 	reply.Digest = p.Digest
+	reply.IsStarved = p.IsStarved
 	return reply
 }

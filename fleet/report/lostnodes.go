@@ -52,6 +52,11 @@ func (f *Fleet) isRemoved(name string) bool {
 	return slices.ContainsFunc(f.Nodes, func(n Node) bool { return slices.Contains(n.Removed, name) })
 }
 
+// wasStarved reports whether the named node has last told a peer that it is short of CPU time.
+func (f *Fleet) wasStarved(name string) bool {
+	return slices.ContainsFunc(f.Nodes, func(n Node) bool { return slices.Contains(n.Starved, name) })
+}
+
 func (f *Fleet) isRecent(t time.Time) bool { return f.At.Sub(t) < lostNodePeriod }
 
 // listRecentDeaths returns the deaths that are problems.
@@ -121,6 +126,13 @@ func newDeathProblem(e Event) Problem {
 	p := newAbsenceProblem(condition.NodeGone, e.Node, e.At)
 	p.Text = fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At))
 	p.Cause = "the node died and has not come back"
+	return p
+}
+
+func newStarvedProblem(node string) Problem {
+	p := newAbsenceProblem(condition.CPUShortage, node, time.Time{})
+	p.Cause = "does not answer, and was short of CPU time: raise the CPU request or limit, or move other work off the host"
+	p.Text = "node " + node + " " + p.Cause
 	return p
 }
 

@@ -58,6 +58,7 @@ type Node struct {
 	Abandoned []status.AbandonedQueue `json:"abandoned,omitempty"`
 	Stranded  []Backlog               `json:"stranded,omitempty"` // of absent peers, even if Queues no longer lists them
 	Removed   []string                `json:"removed,omitempty"`  // former peers whose Kubernetes nodes have been deleted
+	Starved   []string                `json:"starved,omitempty"`  // nodes that were short of CPU time when they were last heard
 
 	Jobs []Job       `json:"jobs,omitzero"`  // nil from an older build
 	Down []DownGroup `json:"down,omitempty"` // Load.Failing by job and cause; nil from an older build

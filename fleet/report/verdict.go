@@ -106,7 +106,11 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 	died := f.listRecentDeaths()
 	isStarved := f.isShortOfCPU()
 	for _, e := range died {
-		if !isStarved || f.At.Sub(e.At) > starvedAbsence {
+		switch mayReturn := f.At.Sub(e.At) <= starvedAbsence; {
+		case mayReturn && isStarved:
+		case mayReturn && f.wasStarved(e.Node):
+			list = append(list, newStarvedProblem(e.Node))
+		default:
 			list = append(list, newDeathProblem(e))
 		}
 	}
@@ -118,11 +122,15 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 
 		isDead := f.isRemoved(s.Name) || slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
 		isStarting := s.State == "viewer" // it has no work yet
-		if s.Aside != "" {
+		wasStarved := f.wasStarved(s.Name)
+		switch {
+		case wasStarved && !isDead && !isStarved:
+			p = newStarvedProblem(s.Name)
+		case s.Aside != "" && !wasStarved:
 			p = newAbsenceProblem(condition.NodeFault, s.Name, time.Time{})
 			p.Text = fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside)
 			p.Cause = "the node does not answer, and stands aside"
-		} else if s.IsForeign || isDead || isStarting || isStarved {
+		case s.IsForeign || isDead || isStarting || isStarved:
 			continue
 		}
 		list = append(list, p)
@@ -130,7 +138,7 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 	return list
 }
 
-// starvedAbsence is how long a node may seem dead in a cluster that is short of CPU time, and still return.
+// starvedAbsence is how long a node may seem dead for a shortage of CPU time, and still return.
 const starvedAbsence = 30 * time.Second
 
 // isShortOfCPU reports whether most of the nodes that respond are. That explains the silence of the others.

@@ -315,3 +315,26 @@ func TestInProcessExporterPlacementIsExplained(t *testing.T) {
 	f(status.Target{Own: true}, "belongs to the node's own process")
 	f(status.Target{}, "not clustered: every node scrapes it")
 }
+
+func TestAbsenceOfAStarvedNodeIsAShortageUntilItLasts(t *testing.T) {
+	at := time.Now()
+	died := func(age time.Duration) []Event {
+		return []Event{{At: at.Add(-age), Date: at.Add(-age), Seen: "a", Node: "b", Kind: eventDied}}
+	}
+	f := func(want condition.Code, a Node, silent ...Silent) {
+		t.Helper()
+		a.Name = "a"
+		got := listProblems(&Fleet{At: at, Nodes: []Node{a}, Silent: silent})
+		if len(got) != 1 || got[0].Code != want || got[0].Nodes != NewNodeSet("b") {
+			t.Errorf("%+v; want only %s", got, want)
+		}
+	}
+
+	b := []string{"b"}
+	f(condition.CPUShortage, Node{Starved: b}, Silent{Name: "b"})
+	f(condition.CPUShortage, Node{Starved: b}, Silent{Name: "b", Aside: "it was paused"})
+	f(condition.CPUShortage, Node{Starved: b, Events: died(10 * time.Second)}, Silent{Name: "b", Aside: "it was paused"})
+	f(condition.NodeGone, Node{Starved: b, Events: died(time.Minute)})
+	f(condition.NodeGone, Node{Events: died(10 * time.Second)})
+	f(condition.NodeSilent, Node{}, Silent{Name: "b"})
+}

@@ -209,7 +209,8 @@ func EncodePulse(p Pulse) []byte {
 	b := appendFixed(append([]byte(nil), magic[:]...), 1, uint64(p.Instance))
 	b = appendTime(b, 2, p.Clock)
 	b = appendFixed(b, 3, p.Digest)
-	return appendFixed(b, 4, p.Checksum)
+	b = appendFixed(b, 4, p.Checksum)
+	return appendFlag(b, 5, p.IsStarved)
 }
 
 // DecodePulse is the inverse of EncodePulse.
@@ -229,6 +230,8 @@ func DecodePulse(b []byte) (Pulse, error) {
 			p.Digest = v.number
 		case 4:
 			p.Checksum = v.number
+		case 5:
+			p.IsStarved = v.number != 0
 		}
 	})
 	return p, err
@@ -246,8 +249,9 @@ type Message struct {
 	SuspectInstance Instance
 	Reachable       bool // the result of Ask or Has
 
-	Clock  time.Time // in responses: the sender's clock, as in a Pulse
-	Digest uint64    // in responses: the sender's digest
+	Clock     time.Time // in responses: the sender's clock, as in a Pulse
+	Digest    uint64    // in responses: the sender's digest
+	IsStarved bool      // in responses: as in a Pulse
 
 	Component string // Note and Has: the ID of a component on either node
 	Note      []byte // Note: the payload
@@ -255,7 +259,7 @@ type Message struct {
 
 // Pulse returns the pulse that a response carries.
 func (m *Message) Pulse() Pulse {
-	return Pulse{Instance: m.Instance, Clock: m.Clock, Digest: m.Digest}
+	return Pulse{Instance: m.Instance, Clock: m.Clock, Digest: m.Digest, IsStarved: m.IsStarved}
 }
 
 // EncodeMessage returns m in the wire format.
@@ -274,6 +278,7 @@ func EncodeMessage(m Message) []byte {
 	b = appendFlag(b, 7, m.Reachable)
 	b = appendTime(b, 8, m.Clock)
 	b = appendFixed(b, 9, m.Digest)
+	b = appendFlag(b, 12, m.IsStarved)
 
 	if m.Kind == Note || m.Kind == Has {
 		b = protowire.AppendString(protowire.AppendTag(b, 10, protowire.BytesType), m.Component)
@@ -315,6 +320,8 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.Component = string(v.bytes)
 		case 11:
 			m.Note = v.bytes
+		case 12:
+			m.IsStarved = v.number != 0
 		}
 	})
 	return m, errors.Join(err, nestedErr)

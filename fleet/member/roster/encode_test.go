@@ -37,7 +37,7 @@ func TestEncodingRoundTrips(t *testing.T) {
 	if err != nil || !cmp.Equal(e, gossiped) {
 		t.Errorf("metadata: %v, %s", err, cmp.Diff(gossiped, e))
 	}
-	p := Pulse{Instance: 5, Clock: time.UnixMilli(1790000000123), Digest: 9}
+	p := Pulse{Instance: 5, Clock: time.UnixMilli(1790000000123), Digest: 9, IsStarved: true}
 	if got, err := DecodePulse(EncodePulse(p)); err != nil || got != p {
 		t.Errorf("pulse: %v, %s", err, cmp.Diff(p, got))
 	}
@@ -45,7 +45,7 @@ func TestEncodingRoundTrips(t *testing.T) {
 	if got, err := DecodeMessage(EncodeMessage(note)); err != nil || !cmp.Equal(got, note) {
 		t.Errorf("note: %v, %s", err, cmp.Diff(note, got))
 	}
-	l := Message{Kind: Ask, Sender: "a", Instance: 3, Entries: []Entry{someEntry, {Name: "b", Instance: 1}}, Suspect: "c", SuspectInstance: 4, Reachable: true}
+	l := Message{Kind: Ask, Sender: "a", Instance: 3, Entries: []Entry{someEntry, {Name: "b", Instance: 1}}, Suspect: "c", SuspectInstance: 4, Reachable: true, IsStarved: true}
 	if got, err := DecodeMessage(EncodeMessage(l)); err != nil || !cmp.Equal(got, l) {
 		t.Errorf("message: %v, %s", err, cmp.Diff(l, got))
 	}

@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -125,4 +126,25 @@ func TestFalselyAccusedNodeMakesItsWatchersPoll(t *testing.T) {
 	if r.Pulse(at(2)).Checksum != 7 {
 		t.Error("the checksum has not returned")
 	}
+}
+
+func TestAPeerCountsAsStarvedUntilItsNextPulseOrRestart(t *testing.T) {
+	r := newTestRoster("a", "b")
+	f := func(want ...string) {
+		t.Helper()
+		if got := r.ListStarved(at(1)); !slices.Equal(got, want) {
+			t.Errorf("starved are %q; want %q", got, want)
+		}
+	}
+
+	for _, name := range []string{"a", "b"} {
+		r.Compare(at(0), name, Pulse{Instance: idOf(name), Clock: at(0), IsStarved: true}, -1)
+	}
+	f("a", "b")
+
+	r.receivePulses(at(1), "a")
+	f("b")
+
+	r.Learn(at(1), Entry{Name: "b", Addr: "elsewhere:1", Instance: idOf("b") + 1, Seq: 1})
+	f()
 }

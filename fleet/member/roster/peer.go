@@ -18,7 +18,8 @@ type peerState struct {
 	ackedSeq     uint32    // the latest Seq of this node that it has acknowledged
 	sentAt       time.Time // when this node's entry was last sent to it
 
-	isProbed bool // the current wide watch has added it
+	isProbed  bool // the current wide watch has added it
+	isStarved bool // by its latest pulse
 
 	pulsedAt time.Time // of the last pulse on its lifeline
 	checksum uint64    // in that pulse

@@ -12,11 +12,13 @@ type Pulse struct {
 	Clock    time.Time // its wall clock
 	Digest   uint64
 	Checksum uint64 // see Roster.SetChecksum; 0: none
+
+	IsStarved bool // see Roster.IsStarved
 }
 
 // Pulse returns the current pulse of this node.
 func (r *Roster) Pulse(now time.Time) Pulse {
-	p := Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.table.currentDigest(now)}
+	p := Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.table.currentDigest(now), IsStarved: r.IsStarved(now)}
 	if !r.contact.awaitsRequest() { // otherwise the watchers must poll, which shows that they reach this node
 		p.Checksum = r.checksum
 	}
@@ -52,6 +54,7 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 	}
 
 	peer.markSeen(now)
+	peer.isStarved = p.IsStarved
 	peer.lastClock = maxTime(peer.lastClock, p.Clock)
 	if rtt < 0 {
 		peer.checksum = p.Checksum

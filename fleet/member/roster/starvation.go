@@ -98,3 +98,19 @@ const minReportedDelays = 2 * time.Second
 func (r *Roster) IsStarved(now time.Time) bool {
 	return r.ticks.isStarved(now) && r.ticks.delays >= minReportedDelays
 }
+
+// ListStarved returns the nodes, including this one and dead ones, that were starved when they were last heard.
+func (r *Roster) ListStarved(now time.Time) (names []string) {
+	if r.IsStarved(now) {
+		names = append(names, r.cfg.Name)
+	}
+
+	peers := r.table.peers
+	for i, p := range peers {
+		isReplaced := p.Name == r.cfg.Name || (i+1 < len(peers) && peers[i+1].Name == p.Name)
+		if p.isStarved && !isReplaced {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}

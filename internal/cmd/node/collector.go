@@ -155,6 +155,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 	if node := c.cluster.node; node != nil {
 		env.SendUpdate = node.SendUpdate
 		env.IsOverloaded = node.IsOverloaded
+		env.ListStarved = node.ListStarved
 	}
 
 	blocks := newConfigBlocks(

@@ -157,6 +157,7 @@ func (m *clusterMember) describeMember(n *report.Node) {
 	n.Locality = m.cfg.Node.Locality
 	n.Balance = m.adviser.State()
 	n.UnlistedHosts = m.listUnlistedHosts()
+	n.Starved = m.node.ListStarved()
 
 	if text := m.monitor.Problem(); text != "" {
 		n.Details = append(n.Details, report.NewFaultProblem(text, m.monitor.DescribeFault()))

@@ -10,6 +10,11 @@ const FreshFailure = 200 * time.Millisecond
 // one failed probe.
 const contactTTL = 2 * probeInterval
 
+const (
+	maxSlowdown    = 2                          // of a starved peer; one that merely keeps its lag must not lose its backlog
+	minStarvedWait = yieldAfter + 2*time.Second // leaves it the time to yield its backlog
+)
+
 // A peer is the latest state of another node. The times outside Message are of the local clock.
 type peer struct {
 	Message
@@ -18,6 +23,8 @@ type peer struct {
 
 	moved     time.Time // when its head last changed
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
+	keptPace  time.Time // when its head last advanced within maxSlowdown
+	isStarved bool      // it has a backlog and is short of CPU time, unlike this node
 	restarted bool      // it has restarted at this head; further restarts are no activity
 
 	waited   time.Time     // start of the wait for it
@@ -30,6 +37,9 @@ type peer struct {
 // recordMessage replaces the state of p. self is the name of this node.
 func (p *peer) recordMessage(m Message, self string, now time.Time) {
 	hasMoved := !m.Head.Equal(p.Head)
+	if hasMoved && m.Head.Sub(p.Head) >= now.Sub(p.moved)/maxSlowdown {
+		p.keptPace = now
+	}
 	if hasMoved {
 		p.moved = now
 		p.restarted = false
@@ -98,13 +108,28 @@ func (p *peer) countIdleTime(l Local, reviewed, now time.Time) {
 	if now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
 		p.idle += now.Sub(reviewed)
 	}
-	p.idle = max(0, min(p.idle, now.Sub(latest(p.waited, p.active))))
+	p.idle = max(0, min(p.idle, now.Sub(p.findIdleStart(l))))
+}
+
+// isOutpaced reports whether p is slow by its own fault. A slow receiver would delay this node too.
+func (p *peer) isOutpaced(l Local) bool { return p.isStarved && !l.Latest.toQuick().IsZero() }
+
+// findIdleStart returns the time since which the wait for p has been in vain.
+func (p *peer) findIdleStart(l Local) time.Time {
+	if p.isOutpaced(l) {
+		return latest(p.waited, p.keptPace)
+	}
+	return latest(p.waited, p.active)
 }
 
 // findTimeout returns how long to wait for p. The wait delays the data of all nodes, so for a node that
-// may never return it is no longer than the period of data that it could save.
+// may never return or catch up it is no longer than the period of data that it could save.
 func (p *peer) findTimeout(l Local, now time.Time) time.Duration {
-	if p.isDead(now) {
+	switch {
+	case p.isOutpaced(l):
+		// It will hardly be done in time, so a part of that period suffices to judge its pace.
+		return min(l.PeerTimeout, max(p.findIdleStart(l).Sub(p.Head)/4, minStarvedWait))
+	case p.isDead(now):
 		return min(l.PeerTimeout, p.lastSeen.Sub(p.Head))
 	}
 	return l.PeerTimeout
@@ -134,7 +159,8 @@ func (p *peer) reviewBypass(l Local, now time.Time) {
 
 	isDown := l.Accepted.Before(p.bypassed) && l.Failed.After(p.bypassed)
 	mayRecover := isDown && !p.isSilent(now)
-	if mayRecover || p.active.After(p.bypassed) {
+	isActiveAgain := p.active.After(p.bypassed) && !p.isStarved
+	if mayRecover || isActiveAgain {
 		p.bypassed = time.Time{}
 		p.restartWait(now)
 	}

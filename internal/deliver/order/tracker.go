@@ -59,6 +59,7 @@ func ForSamples(window time.Duration) Policy {
 type Local struct {
 	Policy
 	Peers        []string
+	Starved      []string  // the nodes that are short of CPU time; may include this one
 	Head         time.Time // zero: the queue is empty
 	Changed      time.Time // see Barriers.FindChange
 	Items, Bytes int64
@@ -285,10 +286,12 @@ func (t *Tracker) reviewPeers(l Local, now time.Time) (bypassed string) {
 		l.Failed = p.lastSeen.Add(p.Failed.Sub(p.Sent))
 	}
 
+	isFit := !l.IsOverloaded && !slices.Contains(l.Starved, t.self)
 	for name, p := range t.peers {
 		if name == awaited {
 			p.awaited = now
 		}
+		p.isStarved = isFit && !p.Head.IsZero() && slices.Contains(l.Starved, name)
 		p.reviewBypass(l, now)
 		p.countIdleTime(l, t.reviewed, now)
 

@@ -343,3 +343,42 @@ func TestLimitsFollowThePolicy(t *testing.T) {
 	f(Policy{Window: time.Hour}, epoch, none, at(900))
 	f(ForSamples(0), epoch, none, none)
 }
+
+func TestStarvedPeerIsAwaitedOnlyWhileItKeepsPace(t *testing.T) {
+	// The peer has a backlog of the given age, and delivers the given seconds of it in each second.
+	f := func(name string, starved []string, latency time.Duration, age, speed float64, want int) {
+		t.Helper()
+		tracker := NewTracker("a", at(-5000))
+		tracker.Update(Local{}, at(0))
+
+		var bypasses []int
+		for second := range 600 {
+			now := at(float64(second))
+			head := at(speed*float64(second) - age)
+			tracker.Receive("b", Message{Head: head, Oldest: head, Active: now, Sent: now}, now)
+
+			plan := tracker.Update(Local{
+				Policy: policy, Peers: []string{"b"}, Starved: starved, Head: at(0), HeldBack: true,
+				Latest: Response{Start: at(-1), Latency: latency}, Contact: Contact{ProbeOK: now},
+			}, now)
+			if plan.Bypassed != "" {
+				bypasses = append(bypasses, second)
+			}
+		}
+
+		if got := append(bypasses, -1)[0]; got != want || len(bypasses) > 1 {
+			t.Errorf("%s: bypassed in the seconds %v; want %d", name, bypasses, want)
+		}
+	}
+
+	const never = -1
+	b := []string{"b"}
+	f("a young backlog", b, 0, 3, 0.125, 8)
+	f("an older one", b, 0, 120, 0.125, 30)
+	f("that of an outage", b, 0, 3000, 0.125, 120)
+	f("the peer almost keeps its lag", b, 0, 3000, 0.75, never)
+	f("the peer catches up", b, 0, 3000, 1.5, never)
+	f("the receiver is slow", b, 3*time.Second, 3000, 0.125, never)
+	f("both nodes are starved", []string{"a", "b"}, 0, 3000, 0.125, never)
+	f("no node is starved", nil, 0, 3000, 0.125, never)
+}

@@ -63,8 +63,9 @@ type Cluster struct {
 	// SendUpdate is like Send, but replaces an unsent update about the same queue. It may be nil.
 	SendUpdate func(node, queue string, message []byte)
 
-	// IsOverloaded returns order.Local.IsOverloaded. It may be nil.
+	// These return order.Local.IsOverloaded and order.Local.Starved. They may be nil.
 	IsOverloaded func() bool
+	ListStarved  func() []string
 
 	// Call passes a request of at most 1 MiB to ReceiveBacklog on another node, and returns the
 	// error of that call. If it is nil, backlogs stay on their nodes.

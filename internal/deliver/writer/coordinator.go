@@ -226,6 +226,9 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 	}
 	l.IsOverloaded = qs.cfg.Cluster.IsOverloaded != nil && qs.cfg.Cluster.IsOverloaded()
 	l.UsesDeputies = len(l.Peers) > order.MaxDirectPeers && c.queue.role == mainRole
+	if qs.cfg.Cluster.ListStarved != nil {
+		l.Starved = qs.cfg.Cluster.ListStarved()
+	}
 	if l.PeerTimeout > 0 {
 		l.PeerTimeout = cmp.Or(qs.cfg.Cluster.OrderTimeout, l.PeerTimeout)
 	}

@@ -47,6 +47,7 @@ type fleet struct {
 	slowness     atomic.Int64  // nanoseconds that are added to each request
 	peerLists    atomic.Int64  // calls of Cluster.Peers; each plan makes one
 	afterCall    func()        // may be nil
+	starved      []string      // see order.Local.Starved
 
 	// trouble returns a further delay and the response of a request with data. It may be nil.
 	trouble func(node string) (time.Duration, deliver.Answer)
@@ -117,6 +118,7 @@ func (f *fleet) findPeer(from *node, name string) *node {
 func (f *fleet) connect(n *node) *Cluster {
 	return &Cluster{
 		Self: n.name, View: f.view, HandoverTimeout: time.Minute, OrderTimeout: f.orderTimeout, Leaving: n.leaving,
+		ListStarved: func() []string { return f.starved },
 		Peers: func() []string {
 			f.peerLists.Add(1)
 			return slices.DeleteFunc(f.listNodes(), func(s string) bool { return s == n.name })

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -208,4 +209,29 @@ func TestASlowScrapeThatCrossesAChangeKeepsItsPlaceInTheOrder(t *testing.T) {
 		f.wait(time.Minute)
 		f.checkComplete()
 	})
+}
+
+// Each request of the starved node is progress, but it falls further behind, and cannot hand its backlog over.
+func TestAStarvedNodeThatFallsBehindAfterAChangeIsBypassed(t *testing.T) {
+	f := func(starved []string, slow []string, wantsOrder bool) {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			f.starved = starved
+			f.afterCall = func() { backoff.Sleep(t.Context(), time.Minute) }
+			f.padding = 1 << 10
+
+			seconds := f.playTrouble(func(node string) (time.Duration, deliver.Answer) {
+				if slices.Contains(slow, node) {
+					return 25 * time.Second, deliver.Answer{}
+				}
+				return 0, deliver.Answer{}
+			})
+			if hasWaited := seconds > 12; hasWaited != wantsOrder {
+				t.Errorf("starved %q, slow %q: the other nodes were %d s late", starved, slow, seconds)
+			}
+		})
+	}
+
+	f([]string{"b"}, []string{"b"}, false)
+	f([]string{"a", "b", "c"}, []string{"b"}, true)
+	f(nil, []string{"b"}, true)
 }
