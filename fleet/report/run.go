@@ -27,38 +27,42 @@ func (r *Reporter) Run(ctx context.Context) {
 	wg.Go(func() { r.outageExchange.announceRecoveries(ctx, r.scanTargets) })
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
 	wg.Go(func() { r.followNeighbour(ctx) })
+	wg.Go(func() { r.runChecks(ctx) })
 	defer wg.Wait()
 
-	check := newChecker(&r.cfg, r.poller, r.local, r.briefs)
+	// A check waits for silent nodes, so their deaths are recorded apart from it.
 	var takeovers takeoverTracker
-	var nextCheck time.Time
 	for ctx.Err() == nil {
 		view, changed := r.cfg.View.Get()
+		_, checked := r.lastCheck.Get()
 		nextChange := r.updateTimeline(view)
 		r.reviewTakeovers(&takeovers)
-
-		if !time.Now().Before(nextCheck) {
-			r.sampleLosses()
-			result, delay := check.checkFleet(ctx)
-			r.lastCheck.Set(result)
-			nextCheck = time.Now().Add(delay)
-		}
+		r.sampleLosses()
 
 		if len(view.Members()) > maxUnbatchedMembers && !backoff.Sleep(ctx, batchInterval) {
 			return
 		}
 
 		// An announced change takes effect without a new View, so it needs a timer.
-		wait := time.Until(nextCheck)
+		var effective <-chan time.Time
 		if !nextChange.IsZero() {
-			wait = min(wait, nextChange.Sub(r.cfg.Now())+time.Millisecond)
+			effective = time.After(nextChange.Sub(r.cfg.Now()) + time.Millisecond)
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
-			check.viewChangedAt = time.Now()
-		case <-time.After(wait):
+		case <-checked:
+		case <-effective:
 		}
+	}
+}
+
+func (r *Reporter) runChecks(ctx context.Context) {
+	check := newChecker(&r.cfg, r.poller, r.local, r.briefs)
+	for ctx.Err() == nil {
+		result, delay := check.checkFleet(ctx)
+		r.lastCheck.Set(result)
+		backoff.Sleep(ctx, delay)
 	}
 }
 

@@ -338,3 +338,23 @@ func TestAbsenceOfAStarvedNodeIsAShortageUntilItLasts(t *testing.T) {
 	f(condition.NodeGone, Node{Events: died(10 * time.Second)})
 	f(condition.NodeSilent, Node{}, Silent{Name: "b"})
 }
+
+// Each check waits for a node that has stopped responding, so that is when the node is found dead.
+func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(30) })
+		w.nodes["c"].stopped.Store(true)
+		defer w.run()()
+
+		time.Sleep(requestTimeout / 4)
+		now := time.Now()
+		w.changeMember("c", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, now }, func(m *owner.Member) { m.Until = now })
+		synctest.Wait()
+
+		isDeath := func(p Problem) bool { return p.Code == condition.NodeGone }
+		if got := w.nodes["a"].Fleet(t.Context()).Problems; !slices.ContainsFunc(got, isDeath) {
+			t.Errorf("the problems are %+v", got)
+		}
+	})
+}
