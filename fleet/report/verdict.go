@@ -108,10 +108,14 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 	for _, e := range died {
 		switch mayReturn := f.At.Sub(e.At) <= starvedAbsence; {
 		case mayReturn && isStarved:
-		case mayReturn && f.wasStarved(e.Node):
+		case !f.wasStarved(e.Node):
+			list = append(list, newDeathProblem(e))
+		case mayReturn:
 			list = append(list, newStarvedProblem(e.Node))
 		default:
-			list = append(list, newDeathProblem(e))
+			p := newDeathProblem(e)
+			p.Text += "; it was short of CPU time, so check its request and limit"
+			list = append(list, p)
 		}
 	}
 

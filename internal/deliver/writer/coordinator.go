@@ -372,7 +372,7 @@ func applyLimits(plan *order.Plan, local order.Local, queues []*queueRunner, hea
 func (c *coordinator) logWait(now time.Time) {
 	qs := c.set
 	if c.plan.Bypassed != "" {
-		qs.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; "+
+		qs.log.Warn("no longer waiting for a node that does not deliver its backlog in time; "+
 			"the receiver may reject its older "+qs.cfg.Items, "node", c.plan.Bypassed)
 	}
 
