@@ -349,7 +349,12 @@ func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 
 		time.Sleep(requestTimeout / 4)
 		now := time.Now()
-		w.changeMember("c", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, now }, func(m *owner.Member) { m.Until = now })
+		markDead := func(p *Peer) {
+			p.Down = true
+			p.Gone = true
+			p.DownAt = now
+		}
+		w.changeMember("c", markDead, func(m *owner.Member) { m.Until = now })
 		synctest.Wait()
 
 		isDeath := func(p Problem) bool { return p.Code == condition.NodeGone }
