@@ -159,7 +159,7 @@ func (p *peer) reviewBypass(l Local, now time.Time) {
 
 	isDown := l.Accepted.Before(p.bypassed) && l.Failed.After(p.bypassed)
 	mayRecover := isDown && !p.isSilent(now)
-	isActiveAgain := p.active.After(p.bypassed) && !p.isStarved
+	isActiveAgain := p.active.After(p.bypassed) && !p.isStarved && !p.isSilent(now)
 	if mayRecover || isActiveAgain {
 		p.bypassed = time.Time{}
 		p.restartWait(now)

@@ -382,3 +382,22 @@ func TestStarvedPeerIsAwaitedOnlyWhileItKeepsPace(t *testing.T) {
 	f("both nodes are starved", []string{"a", "b"}, 0, 3000, 0.125, never)
 	f("no node is starved", nil, 0, 3000, 0.125, never)
 }
+
+// The membership forgets a dead peer after a minute, and with it that the peer was starved.
+func TestBypassOfAStarvedPeerOutlastsItsDeath(t *testing.T) {
+	tracker := NewTracker("a", at(-5000))
+	for second := range 200 {
+		now := at(float64(second))
+		l := Local{Policy: policy, Head: at(0), HeldBack: true, Contact: Contact{ProbeOK: now}}
+		if second < 30 {
+			tracker.Receive("b", Message{Head: at(-3), Oldest: at(-3), Items: 1, Active: now, Sent: now}, now)
+		}
+		if second < 90 {
+			l.Starved = []string{"b"}
+		}
+
+		if plan := tracker.Update(l, now); second > 10 && plan.WaitsFor != "" {
+			t.Fatalf("the node waits in second %d", second)
+		}
+	}
+}
