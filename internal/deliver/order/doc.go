@@ -28,9 +28,9 @@
 // requests or has told it to wait, or it waits for a third node. Otherwise the node waits until it
 // has reached the receiver for Policy.PeerTimeout in total, and then bypasses the peer. For a peer
 // that has fallen silent without a clean stop, it waits no longer than that peer's backlog was old.
-// A peer's first restart counts as activity. A peer that is short of CPU time, unlike this node and
-// the receiver, is active only while its head advances at half the speed of time or faster. Its
-// timeout is a quarter of the age of its backlog.
+// A peer's first restart counts as activity. If a peer is short of CPU time while this node and the
+// receiver are fast, it is active only while it delivers at least half as fast as it has collected.
+// Its timeout is a quarter of the age of its backlog.
 //
 // The bypass of a living peer is a trial, because some receivers accept the empty probes during an
 // outage. The wait begins again if the node's own data fails, and when the peer is active again.

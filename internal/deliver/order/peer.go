@@ -23,7 +23,7 @@ type peer struct {
 
 	moved     time.Time // when its head last changed
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
-	keptPace  time.Time // when its head last advanced within maxSlowdown
+	keptPace  time.Time // when it last delivered at least half as fast as it had collected
 	isStarved bool      // it has a backlog and is short of CPU time, unlike this node
 	restarted bool      // it has restarted at this head; further restarts are no activity
 
@@ -127,7 +127,7 @@ func (p *peer) findIdleStart(l Local) time.Time {
 func (p *peer) findTimeout(l Local, now time.Time) time.Duration {
 	switch {
 	case p.isOutpaced(l):
-		// It will hardly be done in time, so a part of that period suffices to judge its pace.
+		// It needs over twice that period, so a full wait would save nothing. A quarter tolerates brief stalls.
 		return min(l.PeerTimeout, max(p.findIdleStart(l).Sub(p.Head)/4, minStarvedWait))
 	case p.isDead(now):
 		return min(l.PeerTimeout, p.lastSeen.Sub(p.Head))
