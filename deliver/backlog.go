@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -140,7 +141,7 @@ func (b *backlog) ackRecords(list []queuedRecord, exported bool) {
 
 	b.pending.remove(list, exported)
 	b.queue.Ack(seqs...)
-	notify(b.acked)
+	wakeup.Notify(b.acked)
 }
 
 // releaseRecord frees the payload of a pending record, whose items the parts of a window have now.

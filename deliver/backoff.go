@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // errDrainAbandoned means that the drain has ended early.
@@ -33,7 +34,7 @@ func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int,
 	select {
 	case <-draining:
 		if streak >= maxDrainFailures && elapsed >= drainFailureTime {
-			notify(c.drain.abandoned)
+			wakeup.Notify(c.drain.abandoned)
 			return errDrainAbandoned
 		}
 		// The drain has reset the streak, so the backoff starts again at its minimum.

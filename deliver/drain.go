@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // logDrainAfter is the duration from which a drain is logged.
@@ -51,7 +53,7 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 				e.cfg.Items, e.backlog.queue.Stats().Items,
 				"until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
 		case <-e.drain.abandoned:
-			notify(e.drain.abandoned) // for a further drain
+			wakeup.Notify(e.drain.abandoned) // for a further drain
 			return
 		case <-ctx.Done():
 			return

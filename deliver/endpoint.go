@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/deliver/congestion"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
@@ -195,14 +196,7 @@ func (e *Endpoint) Sync() error { return e.backlog.queue.Sync() }
 func (e *Endpoint) Opened() <-chan struct{} { return e.opened }
 
 // IsOpen reports whether the queue is open, so that appended records survive a crash.
-func (e *Endpoint) IsOpen() bool {
-	select {
-	case <-e.opened:
-		return true
-	default:
-		return false
-	}
-}
+func (e *Endpoint) IsOpen() bool { return wakeup.IsClosed(e.opened) }
 
 // Disk records the result of a write to the queue. It logs when writes start or stop failing.
 func (e *Endpoint) Disk(err error) {

@@ -37,14 +37,6 @@ type lane struct {
 	due     time.Time // the earliest due time since the lane was last empty
 }
 
-// notify signals c without blocking. The signal stays pending until it is received.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 func (ln *lane) add(p queuedRecord) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()

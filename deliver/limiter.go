@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 const (
@@ -76,7 +78,7 @@ func (l *readLimiter) release(list []queuedRecord) {
 		l.used.items -= rec.charge.items
 	}
 	l.ignoresItems = l.ignoresItems && l.used.bytes > 0
-	notify(l.freed)
+	wakeup.Notify(l.freed)
 }
 
 // ignoreItems lets the reader use all its memory.
@@ -85,5 +87,5 @@ func (l *readLimiter) ignoreItems() {
 	defer l.mu.Unlock()
 
 	l.ignoresItems = true
-	notify(l.freed)
+	wakeup.Notify(l.freed)
 }

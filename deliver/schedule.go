@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // idleLaneTime is the time after which an unused lane is removed. It exceeds usual scrape intervals.
@@ -211,14 +213,7 @@ func (s *laneSchedule) addAlarmLocked(ln *lane, at time.Time) {
 	}
 }
 
-func (s *laneSchedule) isDraining() bool {
-	select {
-	case <-s.client.drain.started:
-		return true
-	default:
-		return false
-	}
-}
+func (s *laneSchedule) isDraining() bool { return wakeup.IsClosed(s.client.drain.started) }
 
 // Hurry ends the wait of the appended records for others: see Config.Wait.
 func (e *Endpoint) Hurry() { e.client.hurried.Set(e.End()) }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
@@ -71,7 +72,7 @@ func (c *senderControl) suspend() (resume func()) {
 type suspension struct{ stopped, resumed chan struct{} }
 
 // Interrupt cancels the requests in progress and sends their records again at once.
-func (e *Endpoint) Interrupt() { notify(e.control.interrupts) }
+func (e *Endpoint) Interrupt() { wakeup.Notify(e.control.interrupts) }
 
 // runSenders runs a dispatcher until ctx is done, and replaces it after each request on the channels
 // of c.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -159,12 +160,7 @@ func (l *Log) Next(ctx context.Context) (Entry, error) {
 // TryNext is like Next, but returns false instead of waiting.
 func (l *Log) TryNext() (Entry, bool) { return l.reader.tryNext() }
 
-func (l *Log) wakeReader() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
+func (l *Log) wakeReader() { wakeup.Notify(l.wake) }
 
 // Ack acknowledges records, so that they are not delivered again. The caller must not use their
 // Payloads afterwards. Sequence numbers that are not in flight are ignored. If the watermark

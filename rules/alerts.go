@@ -14,6 +14,7 @@ import (
 	monitoringv1alpha1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1alpha1"
 	"k8s.io/client-go/rest"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
@@ -88,10 +89,7 @@ func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
 	updated := make(chan struct{}, 1)
 	cache := refs.New(refs.From(s.set.Client()), func() {
 		s.notifyChange()
-		select {
-		case updated <- struct{}{}:
-		default:
-		}
+		wakeup.Notify(updated)
 	})
 
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -69,12 +70,7 @@ func (s *watchSession) watchResource(k watch.Key) (*watch.Lease, error) {
 }
 
 // notifyChange wakes reconcileLoop. It does not block.
-func (s *watchSession) notifyChange() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
+func (s *watchSession) notifyChange() { wakeup.Notify(s.changed) }
 
 // A notSyncedError means that the objects or their references have not been fetched yet.
 type notSyncedError struct{ error }

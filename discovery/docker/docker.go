@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/moby"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/local/dockerd"
 )
@@ -60,12 +61,7 @@ type eventDiscoverer struct {
 // Run sends a group whenever it has changed, until ctx is done.
 func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	changes := make(chan struct{}, 1)
-	changed := func() {
-		select {
-		case changes <- struct{}{}:
-		default:
-		}
-	}
+	changed := func() { wakeup.Notify(changes) }
 
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/gossip"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // A gossiper runs memberlist. It distributes this node's metadata and ckit state, and records the
@@ -128,7 +129,7 @@ func (g *gossiper) renewMetadata(ctx context.Context) {
 			if !backoff.Sleep(ctx, tickInterval) {
 				return
 			}
-			signal(g.renew)
+			wakeup.Notify(g.renew)
 		}
 	}
 }

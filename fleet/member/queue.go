@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // A componentMessage is a message from a component to the component with the same ID on another
@@ -62,7 +63,7 @@ func (q *messageQueue) pushMessage(msg componentMessage) {
 	if !q.tryAdd(msg, q.capacity()) {
 		q.log.Warn("dropped a message to a peer: too many are queued", "peer", msg.node, "component", msg.component)
 	}
-	signal(q.wake)
+	wakeup.Notify(q.wake)
 }
 
 // tryAdd returns false if the message would exceed the limit.
@@ -102,7 +103,7 @@ func (q *messageQueue) popMessage() (msg componentMessage, ok bool) {
 	delete(q.bySubject, msg.toSubjectID())
 
 	if len(q.messages) > 0 {
-		signal(q.wake)
+		wakeup.Notify(q.wake)
 	}
 	return msg, true
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // A messageRecorder records the component messages that the nodes of a test receive.
@@ -205,7 +206,7 @@ func TestDepartedNodeSurvivesASlowStop(t *testing.T) {
 		}
 
 		b.advanceTime(2 * time.Minute)
-		signal(y.gossip.renew)
+		wakeup.Notify(y.gossip.renew)
 		b.advanceTime(time.Second)
 
 		b.leave(y)

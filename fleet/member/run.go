@@ -8,6 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // skewWarning is the distance to the peers' median clock above which the node warns. It is a tenth of
@@ -88,7 +89,7 @@ func (n *Node) performAction(ctx context.Context, wg *sync.WaitGroup, a roster.A
 	switch a.Do {
 	case roster.Announce:
 		if n.state.needsStatements() { // otherwise all nodes would repeat what each has received directly
-			signal(n.gossip.renew)
+			wakeup.Notify(n.gossip.renew)
 		}
 	case roster.Send:
 		n.sender.send(ctx, wg, a, func() { n.client.sendEntries(ctx, a) })
@@ -106,13 +107,6 @@ func (n *Node) performAction(ctx context.Context, wg *sync.WaitGroup, a roster.A
 		if n.liveness.markDeparted() {
 			wg.Go(n.gossip.leaveGossip) // components finish their work meanwhile
 		}
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

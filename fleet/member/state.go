@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // A clusterState guards the roster and the ckit states, and publishes the values that are read
@@ -92,7 +93,7 @@ func (s *clusterState) withRoster(f func(r *roster.Roster, now time.Time)) {
 // update calls f with mu held, and wakes the main loop to perform the resulting actions.
 func (s *clusterState) update(f func(r *roster.Roster, now time.Time)) {
 	s.withRoster(f)
-	signal(s.updated)
+	wakeup.Notify(s.updated)
 }
 
 // A tickResult is the output of one tick of the roster.

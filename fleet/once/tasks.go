@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
@@ -139,12 +140,7 @@ func (t *Tasks) Owner(key owner.Key) string {
 }
 
 // wakeRun makes Run check the agenda.
-func (t *Tasks) wakeRun() {
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
-}
+func (t *Tasks) wakeRun() { wakeup.Notify(t.wake) }
 
 const (
 	leasePoll = 20 * time.Millisecond // how often a lapsed lease is checked

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -140,10 +141,7 @@ func (o *outageTracker) updateOwned(scan *outageScan) int {
 	}
 	o.down = down
 
-	select {
-	case o.updated <- struct{}{}:
-	default:
-	}
+	wakeup.Notify(o.updated)
 	return len(down)
 }
 

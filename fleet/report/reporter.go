@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
 	"github.com/divvy-collector/divvy/internal/fleet/trail"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -328,10 +329,7 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 	}
 
 	if age >= cacheTTL {
-		select {
-		case r.refresh <- struct{}{}:
-		default: // a refresh is already pending
-		}
+		wakeup.Notify(r.refresh)
 	}
 	return r.buildFleet(polled).Problems
 }

@@ -44,6 +44,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 const (
@@ -161,12 +162,7 @@ func (c *Clock) Follow(view *cell.Cell[owner.View], lease *Lease) {
 }
 
 // wakeRun makes Run check the agenda.
-func (c *Clock) wakeRun() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *Clock) wakeRun() { wakeup.Notify(c.wake) }
 
 // Run serves slots until ctx is done. A slot that is due by then is still served.
 func (c *Clock) Run(ctx context.Context) {

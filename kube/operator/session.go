@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/divvy-collector/divvy/internal/base/keyindex"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
@@ -118,12 +119,7 @@ func (s *session) close() {
 }
 
 // requestReconcile wakes run without blocking.
-func (s *session) requestReconcile() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *session) requestReconcile() { wakeup.Notify(s.wake) }
 
 // run watches and reconciles the objects until ctx is done or the configuration is replaced.
 func (s *session) run(ctx context.Context, replaced <-chan struct{}) {

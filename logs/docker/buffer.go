@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -59,7 +60,7 @@ func (lb *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int6
 		}
 	}
 
-	signal(lb.ready)
+	wakeup.Notify(lb.ready)
 	return nil
 }
 
@@ -78,7 +79,7 @@ func (lb *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
 	b.oldestPartial = oldestPartial
 
 	if len(b.text) >= maxBatchBytes/2 {
-		signal(lb.flushNow)
+		wakeup.Notify(lb.flushNow)
 	}
 	return true
 }
@@ -96,8 +97,8 @@ func (lb *lineBuffer) close() {
 	lb.closed = true
 	lb.mu.Unlock()
 
-	signal(lb.ready)
-	signal(lb.flushNow)
+	wakeup.Notify(lb.ready)
+	wakeup.Notify(lb.flushNow)
 }
 
 // nextBatch waits for lines and swaps them into b, reusing the old memory of b. It returns false
@@ -116,10 +117,10 @@ func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 		}
 		lb.mu.Unlock()
 
-		signal(lb.emptied)
+		wakeup.Notify(lb.emptied)
 		if closed { // for the next call
-			signal(lb.ready)
-			signal(lb.flushNow)
+			wakeup.Notify(lb.ready)
+			wakeup.Notify(lb.flushNow)
 		}
 
 		if len(b.lines) > 0 || closed {
@@ -149,13 +150,5 @@ func (lb *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
 			}
 			lb.mu.Unlock()
 		}
-	}
-}
-
-// signal sends on c without blocking.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/local/dockerd"
@@ -303,7 +304,7 @@ func (s *Source) wakeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.followers {
-		signal(f.wake)
+		wakeup.Notify(f.wake)
 	}
 }
 
@@ -315,7 +316,7 @@ func (s *Source) handleEvent(id string, action events.Action) {
 	s.mu.Unlock()
 
 	if f != nil {
-		signal(f.wake)
+		wakeup.Notify(f.wake)
 	} else if action == events.ActionDestroy {
 		s.reportSaveError(p.Drop(id))
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/local/dockerd"
 )
 
@@ -71,7 +72,7 @@ func (f *follower) setTargeted(targeted bool) {
 		interrupt()
 	}
 	if changed {
-		signal(f.wake)
+		wakeup.Notify(f.wake)
 	}
 }
 

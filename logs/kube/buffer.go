@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // maxBufferBytes limits the lines that wait while the sink handles the previous batch. Reading
@@ -76,9 +78,9 @@ func (lb *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (empt
 	b.lines = append(b.lines, bufferedLine{lineID: x.lineID, log: l, number: number, end: len(b.text)})
 	l.countBuffered()
 
-	signal(lb.ready)
+	wakeup.Notify(lb.ready)
 	if len(b.text) >= maxBufferBytes/2 {
-		signal(lb.halfFull)
+		wakeup.Notify(lb.halfFull)
 	}
 	return nil
 }
@@ -115,13 +117,5 @@ func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 		if len(b.lines) > 0 || ctx.Err() != nil {
 			return len(b.lines) > 0
 		}
-	}
-}
-
-// signal sends on c without blocking.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

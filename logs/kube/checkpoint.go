@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/logs"
 )
@@ -40,7 +41,7 @@ func (s *Source) runCheckpoints(ctx context.Context) {
 			s.table.Checkpoint(x.log.target.Load().id, at)
 		}
 		s.mu.Unlock()
-		signal(s.wake)
+		wakeup.Notify(s.wake)
 	}
 }
 

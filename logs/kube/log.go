@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -60,7 +61,7 @@ func (l *containerLog) setTarget(t Target) {
 	l.target.Store(&t)
 
 	if before.instance != t.instance {
-		signal(l.wake)
+		wakeup.Notify(l.wake)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
@@ -202,7 +203,7 @@ func (g *readerGroup) finishReader(x *sharedLog, gone bool) {
 	x.stop = nil
 	x.log.markStopped()
 	g.table.Stopped(id, at)
-	signal(g.wake)
+	wakeup.Notify(g.wake)
 }
 
 // ReceiveMessage handles messages from another node's source of the same name. It returns at once.
@@ -214,5 +215,5 @@ func (s *Source) ReceiveMessage(from string, message []byte) {
 	for _, m := range messages {
 		s.table.Receive(m)
 	}
-	signal(s.wake)
+	wakeup.Notify(s.wake)
 }

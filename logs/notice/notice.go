@@ -12,6 +12,8 @@ package notice
 import (
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // Kind is the type of an Event.
@@ -97,10 +99,7 @@ var expiredDeadline = time.Unix(1, 0)
 // Wake makes the current or else the next call of Wait return.
 func (w *Watcher) Wake() {
 	if w.source == nil {
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Notify(w.wake)
 		return
 	}
 

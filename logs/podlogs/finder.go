@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -75,12 +76,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	set.Attach(ctx)
 
 	changed := make(chan struct{}, 1)
-	notify := func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	}
+	notify := func() { wakeup.Notify(changed) }
 
 	var leases [3]*watch.Lease
 	list := &containerList{}

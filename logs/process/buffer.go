@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -180,10 +181,7 @@ func (bb *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
 	}
 
 	if !bb.awake.Load() {
-		select {
-		case bb.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Notify(bb.wake)
 	}
 }
 

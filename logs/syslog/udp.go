@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/net/ipv4"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
@@ -58,7 +59,7 @@ func (buf *datagramBuffer) swapBlock(empty *datagramBlock) *datagramBlock {
 	defer buf.mu.Unlock()
 	b := buf.block
 	buf.block = empty
-	trySignal(buf.emptied)
+	wakeup.Notify(buf.emptied)
 	return b
 }
 
@@ -80,7 +81,7 @@ func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 	full := buf.block.isFull()
 	buf.mu.Unlock()
 
-	trySignal(buf.filled)
+	wakeup.Notify(buf.filled)
 	for full {
 		if _, open := <-buf.emptied; !open {
 			return
@@ -88,14 +89,6 @@ func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 		buf.mu.Lock()
 		full = buf.block.isFull()
 		buf.mu.Unlock()
-	}
-}
-
-// trySignal sends on c without blocking.
-func trySignal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

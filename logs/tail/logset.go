@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // A logSet holds the logs that are selected or have open files, and the order in which they are
@@ -59,10 +61,7 @@ func (s *logSet) enqueue(l *log) {
 
 func (s *logSet) wakeReader() {
 	if len(s.queue) > 0 {
-		select {
-		case s.work <- struct{}{}:
-		default:
-		}
+		wakeup.Notify(s.work)
 	}
 }
 

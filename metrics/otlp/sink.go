@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
@@ -218,10 +219,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	}
 
 	s.appended += uint64(len(s.pending) - before)
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Notify(s.wake)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -158,7 +159,7 @@ func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 	}
 
 	if e.countPendingLocked() > 0 {
-		notify(e.dataPending)
+		wakeup.Notify(e.dataPending)
 	}
 }
 
@@ -167,7 +168,7 @@ func (e *endpoint) commitSoon() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.countPendingLocked() > 0 {
-		notify(e.commitNow)
+		wakeup.Notify(e.commitNow)
 	}
 }
 
@@ -235,5 +236,5 @@ func (e *endpoint) addMetadata(tenant string, list []telemetry.Metadata) {
 		list = list[n:]
 	}
 
-	notify(e.dataPending)
+	wakeup.Notify(e.dataPending)
 }

@@ -3,6 +3,7 @@ package remote
 import (
 	"slices"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -70,7 +71,7 @@ func (e *endpoint) storeCopy(sets ...*blockSet) *batchCopy {
 	defer e.mu.Unlock()
 	if !e.stopped && e.countPendingLocked() <= maxPending {
 		e.copies = append(e.copies, c)
-		notify(e.dataPending)
+		wakeup.Notify(e.dataPending)
 	}
 	return c
 }
@@ -79,7 +80,7 @@ func (e *endpoint) discardCopy(c *batchCopy) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	c.discarded = true
-	notify(e.dataPending)
+	wakeup.Notify(e.dataPending)
 }
 
 // listCopiesLocked removes the discarded copies and returns the records of the others. The caller

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
@@ -188,17 +189,9 @@ func (e *endpoint) countPendingLocked() int { return e.blocks.pending + e.ofTena
 // bytes. The caller must hold e.mu.
 func (e *endpoint) scheduleCommitLocked(before int) {
 	if before == 0 && e.countPendingLocked() > 0 {
-		notify(e.dataPending)
+		wakeup.Notify(e.dataPending)
 	}
 	if len(e.blocks.sealed)+len(e.ofTenants.sealed) >= maxSealed {
-		notify(e.commitNow)
-	}
-}
-
-// notify signals c without blocking. Pending signals are coalesced.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		wakeup.Notify(e.commitNow)
 	}
 }

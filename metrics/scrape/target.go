@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -62,12 +63,7 @@ func (t *target) isDone() bool {
 	if t.lastTask == nil {
 		return true
 	}
-	select {
-	case <-t.lastTask:
-		return true
-	default:
-		return false
-	}
+	return wakeup.IsClosed(t.lastTask)
 }
 
 // finishTask records the end of a task and closes its channel.

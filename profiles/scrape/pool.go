@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/lasting"
@@ -391,11 +392,4 @@ func (p *Pool) startNextLocked(s *profileSource) {
 }
 
 // isStopping reports whether the pool has stopped serving slots.
-func (p *Pool) isStopping() bool {
-	select {
-	case <-p.stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (p *Pool) isStopping() bool { return wakeup.IsClosed(p.stopping) }

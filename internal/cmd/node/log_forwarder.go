@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -73,10 +74,7 @@ func (f *logForwarder) add(line []byte) {
 	f.lines = append(f.lines, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: bytes.Clone(line)})
 	f.bytes += len(line)
 
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Notify(f.wake)
 }
 
 // drainLines empties the buffer and returns its lines.

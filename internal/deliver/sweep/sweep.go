@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -72,12 +73,7 @@ func New(cfg Config) *Sweeper {
 func (s *Sweeper) Result() Result { return s.result.Load() }
 
 // NoteReload brings the next sweep forward. It does not block.
-func (s *Sweeper) NoteReload() {
-	select {
-	case s.reloaded <- struct{}{}:
-	default:
-	}
-}
+func (s *Sweeper) NoteReload() { wakeup.Notify(s.reloaded) }
 
 // Run sweeps until ctx is done.
 func (s *Sweeper) Run(ctx context.Context) {

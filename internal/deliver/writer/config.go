@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/queue"
@@ -88,14 +89,7 @@ func (c *Cluster) canHandOver() bool {
 }
 
 // isLeaving reports whether the node has begun to leave the cluster. c may be nil.
-func (c *Cluster) isLeaving() bool {
-	select {
-	case <-c.watchLeaving():
-		return true
-	default:
-		return false
-	}
-}
+func (c *Cluster) isLeaving() bool { return wakeup.IsClosed(c.watchLeaving()) }
 
 // watchLeaving returns c.Leaving, or nil if c is nil.
 func (c *Cluster) watchLeaving() <-chan struct{} {

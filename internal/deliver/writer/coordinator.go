@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
@@ -117,16 +118,8 @@ func receiveOneMessage(from string, data []byte, find func(key string, needed bo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tracker.Receive(from, m, time.Now())
-	notifyWaiter(c.wake)
+	wakeup.Notify(c.wake)
 	return nil
-}
-
-// notifyWaiter wakes the goroutine that receives from c. It does not block.
-func notifyWaiter(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // run updates the plan and sends its messages until ctx is done.
@@ -157,7 +150,7 @@ func (c *coordinator) run(ctx context.Context) {
 		if probe {
 			probes.Go(func() {
 				c.set.route.sendProbe(ctx, c.set.probe)
-				notifyWaiter(c.wake)
+				wakeup.Notify(c.wake)
 			})
 		}
 
@@ -313,7 +306,7 @@ func (c *coordinator) updatePlan() {
 		c.set.route.setSuccessors(plan.Relay)
 	}
 	if len(plan.Yield) > 0 && c.set.cfg.Cluster.Call != nil {
-		notifyWaiter(c.set.route.relayWanted)
+		wakeup.Notify(c.set.route.relayWanted)
 	}
 }
 
@@ -423,7 +416,7 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 func (c *coordinator) announceChange() {
 	if c != nil {
 		c.updatePlan()
-		notifyWaiter(c.wake)
+		wakeup.Notify(c.wake)
 	}
 }
 

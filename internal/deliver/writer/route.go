@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 )
 
@@ -148,7 +149,7 @@ func (r *route) setSuccessors(peers []string) {
 
 	r.successors = peers
 	if len(peers) > 0 {
-		notifyWaiter(r.relayWanted)
+		wakeup.Notify(r.relayWanted)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
@@ -236,14 +237,7 @@ func (r *queueRunner) startDelivery() {
 	r.running.Go(func() { r.Run(r.ctx) })
 }
 
-func (r *queueRunner) isReady() bool {
-	select {
-	case <-r.ready:
-		return true
-	default:
-		return false
-	}
-}
+func (r *queueRunner) isReady() bool { return wakeup.IsClosed(r.ready) }
 
 // waitReady waits until the queue is open. That takes long only while a predecessor drains it.
 func (r *queueRunner) waitReady(ctx context.Context) error {

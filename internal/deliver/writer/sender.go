@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -162,7 +163,7 @@ func (s queueSender) recordResponse(a deliver.Answer, start time.Time, isOfEndpo
 	case isOfEndpoint:
 		qs.route.recordResult(a, start)
 		if c := qs.main.coordinator; c != nil {
-			notifyWaiter(c.wake)
+			wakeup.Notify(c.wake)
 		}
 	case a.Unheard:
 		qs.route.recordSilence(start)

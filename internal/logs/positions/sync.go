@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -125,10 +126,7 @@ func (f *syncedFile) writeAt(b []byte, offset int64) error {
 
 	if !f.isDirty {
 		f.isDirty = true
-		select {
-		case f.written <- struct{}{}:
-		default:
-		}
+		wakeup.Notify(f.written)
 	}
 
 	_, err := f.file.WriteAt(b, offset)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/lasting"
@@ -72,12 +73,7 @@ func (s *storage) load(restore func(file []byte) error) {
 }
 
 // requestSave does not block, so that a slow disk delays no write.
-func (s *storage) requestSave() {
-	select {
-	case s.requests <- struct{}{}:
-	default:
-	}
-}
+func (s *storage) requestSave() { wakeup.Notify(s.requests) }
 
 // saveOnRequest calls save after requestSave, until ctx is done.
 func (s *storage) saveOnRequest(ctx context.Context, save func()) {

@@ -8,6 +8,8 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 )
 
 // A trace is an undecided trace, or the remainder of one for which the processor still has an
@@ -117,12 +119,7 @@ func (t *table) markDirtyLocked(id pcommon.TraceID) {
 	t.wakeMover()
 }
 
-func (t *table) wakeMover() {
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
-}
+func (t *table) wakeMover() { wakeup.Notify(t.wake) }
 
 func (t *table) removeLocked(id pcommon.TraceID) {
 	delete(t.traces, id)

@@ -22,6 +22,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
@@ -114,12 +115,7 @@ func (b *Book) Keep(used func(translate.Ref) bool) {
 }
 
 // wakeRun makes Run check for entries that are due.
-func (b *Book) wakeRun() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
-}
+func (b *Book) wakeRun() { wakeup.Notify(b.wake) }
 
 // Run fetches and refreshes the entries until ctx is done.
 func (b *Book) Run(ctx context.Context) {

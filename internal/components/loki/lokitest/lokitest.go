@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/internal/base/wakeup"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -204,9 +205,6 @@ func (s *NotifyingSink) Append(_ context.Context, list []logs.Entry) error {
 	for _, e := range list {
 		s.Got = append(s.Got, e.Stream.Labels.String()+" "+string(e.Line))
 	}
-	select {
-	case s.Appended <- struct{}{}:
-	default:
-	}
+	wakeup.Notify(s.Appended)
 	return nil
 }
