@@ -46,15 +46,16 @@ func (l *overlapLog) setView(view owner.View, self string, now time.Time) {
 	}
 
 	for _, m := range view.Members() {
-		if m.Name == self {
-			continue
-		}
-
 		i, wasKnown := slices.BinarySearchFunc(before, m, compareWindows)
+		hasEndedEarly := wasKnown && before[i].Serves(now) && !m.Serves(now)
+
 		switch {
+		case m.Name == self && hasEndedEarly: // peers have made up for its last scrapes before a pause
+			l.overlaps = append(l.overlaps, overlap{self, m.Until.Add(-overlapLead), now})
+		case m.Name == self:
 		case !wasKnown:
 			l.addNewMember(m, before[own].From, now)
-		case before[i].Serves(now) && !m.Serves(now):
+		case hasEndedEarly:
 			l.overlaps = append(l.overlaps, overlap{m.Name, m.Until.Add(-overlapLead), now.Add(suspectedSplit)})
 		case !before[i].Serves(now) && m.Serves(now):
 			l.confirmSplit(m.Name, before[i].Until, now)
@@ -70,7 +71,11 @@ func compareWindows(a, b owner.Member) int {
 
 // addNewMember records a window that was not known. ownFrom is the start of this node's window.
 func (l *overlapLog) addNewMember(m owner.Member, ownFrom, now time.Time) {
-	if !m.Serves(now) || m.Foreign { // the windows of other software have no start
+	switch {
+	case m.Foreign: // the windows of other software have no start
+		l.endOverlaps(m.Name, now.Add(overlapTail))
+		return
+	case !m.Serves(now): // it joins again, as after a restart or a pause, and that doubles nothing
 		l.endOverlaps(m.Name, now)
 		return
 	}
@@ -92,8 +97,7 @@ func (l *overlapLog) confirmSplit(peer string, from, now time.Time) {
 }
 
 // endOverlaps ends the overlaps with a peer that is in contact again.
-func (l *overlapLog) endOverlaps(peer string, now time.Time) {
-	end := now.Add(overlapTail)
+func (l *overlapLog) endOverlaps(peer string, end time.Time) {
 	for i, o := range l.overlaps {
 		if o.peer == peer && o.until.After(end) {
 			l.overlaps[i].until = end

@@ -41,7 +41,14 @@ func TestOnlyConflictsOfAnOverlapAreDoubledScrapes(t *testing.T) {
 	set(1003, ended)
 	set(1010, ended, owner.Member{Name: "b", From: at(1015)})
 	f(1000, true)
-	f(1030, false)
+	f(1011, false)
+
+	// This node withdraws after a pause, and has not delivered its last scrapes.
+	reset(alive)
+	l.setView(owner.NewView(alive, owner.Member{Name: "a", From: at(0), Until: at(1000)}), "a", at(1006))
+	f(998, false)
+	f(999, true)
+	f(1006, false)
 
 	// A planned departure.
 	reset(alive)
