@@ -201,7 +201,7 @@ func (r *Reporter) createParts() {
 	r.outages = newOutageTracker()
 	r.losses = &lossTracker{}
 	r.delays = &delayTracker{}
-	r.stranded = &strandedTracker{poller: r.poller, started: r.started}
+	r.stranded = &strandedTracker{poller: r.poller, timeline: r.timeline, started: r.started}
 	r.volume = &volumeMeter{cfg: cfg}
 	r.proposer = &proposer{meter: r.volume, poller: r.poller}
 

@@ -14,16 +14,21 @@ const strandedTTL = 24 * time.Hour
 // A strandedTracker remembers the backlogs of absent nodes, because a reload may replace or remove
 // the endpoints that list them. It is safe for concurrent use.
 type strandedTracker struct {
-	poller  *poller
-	started time.Time
+	poller   *poller
+	timeline *timeline
+	started  time.Time
 
 	mu       sync.Mutex
 	backlogs []Backlog
 	observed time.Time // the time to which their lags refer
 }
 
-// observeQueues records the stranded backlogs that the endpoints list, and forgets the obsolete ones.
+// observeQueues records the stranded backlogs that the endpoints list, and forgets the obsolete ones. It
+// removes the outdated ones from queues.
 func (t *strandedTracker) observeQueues(queues []status.Endpoint, now time.Time) {
+	for i, e := range queues {
+		queues[i].Stranded = slices.DeleteFunc(slices.Clone(e.Stranded), func(b status.Backlog) bool { return t.isOutdated(b.Node, b.Seen) })
+	}
 	listed := listPeerReports(queues, BacklogStranded)
 
 	t.mu.Lock()
@@ -54,8 +59,18 @@ func (t *strandedTracker) dropObsolete(backlogs []Backlog, now time.Time) []Back
 	return slices.DeleteFunc(backlogs, func(b Backlog) bool {
 		predatesProcess := b.Seen.Before(t.started) // its node may have returned while this one was down
 		hasExpired := now.Sub(b.Seen) > strandedTTL
-		return predatesProcess || hasExpired || hasRunSince(peers, b.Node, b.Seen)
+		return predatesProcess || hasExpired || hasRunSince(peers, b.Node, b.Seen) || t.isOutdated(b.Node, b.Seen)
 	})
+}
+
+// isOutdated reports whether a node has left as planned after its report at seen, while this node was paused
+// or cut off. It has probably handed over its backlog. Otherwise the peers that saw it leave report that.
+func (t *strandedTracker) isOutdated(node string, seen time.Time) bool {
+	events := t.timeline.listEvents()
+	hasEvent := func(kind string) bool {
+		return slices.ContainsFunc(events, func(e Event) bool { return e.Node == node && e.Kind == kind && e.Date.After(seen) })
+	}
+	return hasEvent(eventLeft) && !hasEvent(eventLeaving)
 }
 
 func (t *strandedTracker) listBacklogs() []Backlog {

@@ -71,3 +71,51 @@ func TestStrandedBacklogOutlivesItsEndpoint(t *testing.T) {
 		f("death without a backlog", 0, absent)
 	}
 }
+
+func TestDepartureDuringASplitIsNeitherADeathNorALoss(t *testing.T) {
+	start := time.Now()
+	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
+	serving := Peer{Name: "b", From: at(-100)}
+	dead := Peer{Name: "b", From: at(-100), Down: true, DownAt: at(3)}
+	leaving := Peer{Name: "b", From: at(-100), Until: at(10)}
+
+	// The peer is serving at second 0, and has left at second 10. It last reports a backlog at the second seen.
+	f := func(name string, atSecond6 Peer, seen int, want string) {
+		t.Helper()
+		now := start
+		peer := serving
+		var stranded []status.Backlog
+		r := New(Config{
+			Self:     "a",
+			View:     cell.New(owner.View{}),
+			Now:      func() time.Time { return now },
+			Peers:    func() []Peer { return []Peer{peer} },
+			Describe: func() Node { return Node{Name: "a", Queues: []status.Endpoint{{Stranded: stranded}}} },
+		})
+		r.updateTimeline(owner.View{})
+
+		now = at(6)
+		peer = atSecond6
+		r.updateTimeline(owner.View{})
+
+		now = at(25)
+		peer.Gone = true
+		stranded = []status.Backlog{{Node: "b", Items: 306, Seen: at(seen)}}
+		r.Node()
+
+		peer = leaving
+		peer.Gone = true
+		r.updateTimeline(owner.View{})
+
+		fleet := Fleet{At: now, Nodes: []Node{r.Node()}}
+		got := fmt.Sprintf("deaths=%d stranded=%d", len(fleet.ListDeaths()), len(mergeBacklogs(fleet.Nodes)))
+		if got != want {
+			t.Errorf("%s: got %q; want %q", name, got, want)
+		}
+	}
+
+	f("this node was cut off", dead, 2, "deaths=0 stranded=0")
+	f("this node was paused", serving, 2, "deaths=0 stranded=0")
+	f("it has the last message nevertheless", serving, 12, "deaths=0 stranded=1")
+	f("the peer was killed just after it had left", leaving, 8, "deaths=0 stranded=1")
+}

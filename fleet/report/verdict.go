@@ -196,7 +196,8 @@ func (f *Fleet) ListDeaths() (deaths []Event) {
 // listUnresolvedDeaths returns the deaths among events after which the node did not come back.
 func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 	for _, e := range events {
-		if e.Kind == eventDied || e.endsDeath() {
+		// A node that was cut off finds a peer dead that leaves as planned meanwhile.
+		if e.Kind == eventDied || e.Kind == eventLeft || e.endsDeath() {
 			deaths = slices.DeleteFunc(deaths, func(d Event) bool { return d.Node == e.Node })
 		}
 		if e.Kind == eventDied && now.Sub(e.At) < deathReportPeriod {

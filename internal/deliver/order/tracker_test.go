@@ -401,3 +401,12 @@ func TestBypassOfAStarvedPeerOutlastsItsDeath(t *testing.T) {
 		}
 	}
 }
+
+func TestBacklogInADelayedMessageHasTheTimeOfThatMessage(t *testing.T) {
+	tracker := NewTracker("a", at(0))
+	tracker.Receive("b", Message{Sent: at(10), Oldest: at(5), Items: 7}, at(25))
+
+	if got := tracker.ListSilent(at(40)); len(got) != 1 || !got[0].LastSeen.Equal(at(10)) {
+		t.Errorf("got %+v; want one backlog that was last seen at %s", got, at(10))
+	}
+}
