@@ -178,6 +178,7 @@ func TestCommonTermsFindTheirPageFirst(t *testing.T) {
 	f("sample_limit exceeded", "errors#scraping")
 	f("permission denied", "errors#reading-lines")
 	f("too many open files", "errors#reading-lines")
+	f("fsnotify.NewWatcher", "errors#reading-lines")
 	f("address already in use", "errors#loading-a-configuration")
 }
 
