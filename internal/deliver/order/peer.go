@@ -7,7 +7,7 @@ import "time"
 const FreshFailure = 200 * time.Millisecond
 
 // contactTTL is the time for which a successful request shows that the receiver is reachable. It spans
-// one failed probe.
+// one missed probe.
 const contactTTL = 2 * probeInterval
 
 const (
@@ -105,7 +105,7 @@ func (p *peer) restartWait(now time.Time) {
 // countIdleTime adds the time since the last review to p.idle if the receiver was reachable. An outage
 // pauses the count. It must not reset it, or one failed request a minute would prolong the wait for ever.
 func (p *peer) countIdleTime(l Local, reviewed, now time.Time) {
-	if now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
+	if l.ProbeFailures == 0 && now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
 		p.idle += now.Sub(reviewed)
 	}
 	p.idle = max(0, min(p.idle, now.Sub(p.findIdleStart(l))))

@@ -145,6 +145,33 @@ func TestDeadPeerIsAwaitedNoLongerThanItsBacklogWasOld(t *testing.T) {
 	f("a clean stop is no death", Message{Head: at(-4), Items: 1, Stopped: true}, 120)
 }
 
+func TestStartOfAnOutageDoesNotShortenTheWaitForADeadPeer(t *testing.T) {
+	const recovery = 30
+	tracker := NewTracker("a", at(-100))
+	var contact Contact
+	contact.RecordAccepted(epoch)
+
+	for second := 1; second < 60; second++ {
+		now := at(float64(second))
+		if second <= 9 {
+			tracker.Receive("b", Message{Head: epoch, Items: 1}, now)
+		}
+
+		if second < recovery {
+			contact.RecordProbe(ProbeUnknown, now, now)
+		} else {
+			contact.RecordProbe(ProbeAccepted, now, now)
+		}
+
+		l := waitingState(now)
+		l.Head = at(1)
+		l.Contact = contact
+		if waits := !tracker.Update(l, now).Head.IsZero(); waits != (second < recovery+8) {
+			t.Fatalf("waits is %t in second %d, want a wait of 9 s from second %d", waits, second, recovery-1)
+		}
+	}
+}
+
 func TestSilentPeersTimeOutTogether(t *testing.T) {
 	tracker := NewTracker("a", at(-100))
 	tracker.Receive("b", Message{Head: at(-600), Items: 1}, epoch)
