@@ -7,8 +7,11 @@ import "time"
 const FreshFailure = 200 * time.Millisecond
 
 // contactTTL is the time for which a successful request shows that the receiver is reachable. It spans
-// one missed probe.
+// one failed probe.
 const contactTTL = 2 * probeInterval
+
+// outageProbes is more than the probes that fail in a row by chance.
+const outageProbes = 3
 
 const (
 	maxSlowdown    = 2                          // of a starved peer; one that merely keeps its lag must not lose its backlog
@@ -105,10 +108,15 @@ func (p *peer) restartWait(now time.Time) {
 // countIdleTime adds the time since the last review to p.idle if the receiver was reachable. An outage
 // pauses the count. It must not reset it, or one failed request a minute would prolong the wait for ever.
 func (p *peer) countIdleTime(l Local, reviewed, now time.Time) {
-	if l.ProbeFailures == 0 && now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
+	if now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
 		p.idle += now.Sub(reviewed)
 	}
 	p.idle = max(0, min(p.idle, now.Sub(p.findIdleStart(l))))
+
+	// The start of an outage was counted before it was noticed, and would use up the short wait for a dead peer.
+	if l.ProbeFailures >= outageProbes && p.idle <= contactTTL {
+		p.idle = 0
+	}
 }
 
 // isOutpaced reports whether p is slow by its own fault. A slow receiver would delay this node too.
