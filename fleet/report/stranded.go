@@ -26,9 +26,13 @@ type strandedTracker struct {
 // observeQueues records the stranded backlogs that the endpoints list, and forgets the obsolete ones. It
 // removes the outdated ones from queues.
 func (t *strandedTracker) observeQueues(queues []status.Endpoint, now time.Time) {
+	isOutdated := func(b status.Backlog) bool { return t.isOutdated(b.Node, b.Seen) }
 	for i, e := range queues {
-		queues[i].Stranded = slices.DeleteFunc(slices.Clone(e.Stranded), func(b status.Backlog) bool { return t.isOutdated(b.Node, b.Seen) })
+		if slices.ContainsFunc(e.Stranded, isOutdated) {
+			queues[i].Stranded = slices.DeleteFunc(slices.Clone(e.Stranded), isOutdated)
+		}
 	}
+
 	listed := listPeerReports(queues, BacklogStranded)
 
 	t.mu.Lock()
