@@ -21,11 +21,7 @@ type Backlog struct {
 }
 
 func (p *peer) toBacklog(name string) Backlog {
-	seen := p.lastSeen
-	if !p.Sent.IsZero() && seen.Sub(p.Sent) > heartbeat { // a split has held up the message
-		seen = p.Sent
-	}
-	return Backlog{Node: name, Oldest: p.Oldest, LastSeen: seen, Items: p.Items, Bytes: p.Bytes, Awaited: p.awaited}
+	return Backlog{Node: name, Oldest: p.Oldest, LastSeen: p.findReportTime(), Items: p.Items, Bytes: p.Bytes, Awaited: p.awaited}
 }
 
 // ListSilent returns the backlogs of the peers that have stopped reporting them, by name. A backlog

@@ -80,6 +80,14 @@ func (p *peer) findBindingHead(l Local) time.Time {
 	return p.Head.Add(max(advance, 0))
 }
 
+// findReportTime returns the time of the latest message of p. A split or a pause of this node may have held it up.
+func (p *peer) findReportTime() time.Time {
+	if !p.Sent.IsZero() && p.lastSeen.Sub(p.Sent) > heartbeat {
+		return p.Sent
+	}
+	return p.lastSeen
+}
+
 // isSilent reports whether p has stopped sending the messages of a queue that is behind.
 func (p *peer) isSilent(now time.Time) bool {
 	// The limit exceeds one heartbeat, so that a late message does not make the peer dead.
@@ -138,7 +146,7 @@ func (p *peer) findTimeout(l Local, now time.Time) time.Duration {
 		// It needs over twice that period, so a full wait would save nothing. A quarter tolerates brief stalls.
 		return min(l.PeerTimeout, max(p.findIdleStart(l).Sub(p.Head)/4, minStarvedWait))
 	case p.isDead(now):
-		return min(l.PeerTimeout, p.lastSeen.Sub(p.Head))
+		return min(l.PeerTimeout, p.findReportTime().Sub(p.Head))
 	}
 	return l.PeerTimeout
 }

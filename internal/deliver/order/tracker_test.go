@@ -141,6 +141,7 @@ func TestDeadPeerIsAwaitedNoLongerThanItsBacklogWasOld(t *testing.T) {
 
 	f("until its silence is noticed", Message{Head: at(-4), Items: 1}, 10)
 	f("the age of its backlog", Message{Head: at(-45), Items: 1}, 45)
+	f("its age in a delayed message", Message{Head: at(-45), Sent: at(-30), Items: 1}, 15)
 	f("at most the timeout", Message{Head: at(-3600), Items: 1}, 120)
 	f("a clean stop is no death", Message{Head: at(-4), Items: 1, Stopped: true}, 120)
 }
