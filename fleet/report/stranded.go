@@ -26,7 +26,7 @@ type strandedTracker struct {
 // observeQueues records the stranded backlogs that the endpoints list, and forgets the obsolete ones. It
 // removes the outdated ones from queues.
 func (t *strandedTracker) observeQueues(queues []status.Endpoint, now time.Time) {
-	isOutdated := func(b status.Backlog) bool { return t.isOutdated(b.Node, b.Seen) }
+	isOutdated := func(b status.Backlog) bool { return t.hasMissedDeparture(b.Node, b.Seen) }
 	for i, e := range queues {
 		if slices.ContainsFunc(e.Stranded, isOutdated) {
 			queues[i].Stranded = slices.DeleteFunc(slices.Clone(e.Stranded), isOutdated)
@@ -63,13 +63,13 @@ func (t *strandedTracker) dropObsolete(backlogs []Backlog, now time.Time) []Back
 	return slices.DeleteFunc(backlogs, func(b Backlog) bool {
 		predatesProcess := b.Seen.Before(t.started) // its node may have returned while this one was down
 		hasExpired := now.Sub(b.Seen) > strandedTTL
-		return predatesProcess || hasExpired || hasRunSince(peers, b.Node, b.Seen) || t.isOutdated(b.Node, b.Seen)
+		return predatesProcess || hasExpired || hasRunSince(peers, b.Node, b.Seen) || t.hasMissedDeparture(b.Node, b.Seen)
 	})
 }
 
-// isOutdated reports whether a node has left as planned after its report at seen, while this node was paused
-// or cut off. It has probably handed over its backlog. Otherwise the peers that saw it leave report that.
-func (t *strandedTracker) isOutdated(node string, seen time.Time) bool {
+// hasMissedDeparture reports whether a node has left as planned after its report at seen, while this node was
+// paused or cut off. That report is outdated; the peers that saw the node leave know if a backlog remains.
+func (t *strandedTracker) hasMissedDeparture(node string, seen time.Time) bool {
 	events := t.timeline.listEvents()
 	hasEvent := func(kind string) bool {
 		return slices.ContainsFunc(events, func(e Event) bool { return e.Node == node && e.Kind == kind && e.Date.After(seen) })

@@ -196,7 +196,7 @@ func (f *Fleet) ListDeaths() (deaths []Event) {
 // listUnresolvedDeaths returns the deaths among events after which the node did not come back.
 func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 	for _, e := range events {
-		// A node that was cut off finds a peer dead that leaves as planned meanwhile.
+		// A planned departure refutes an earlier death, which only a node that was cut off has seen.
 		if e.Kind == eventDied || e.Kind == eventLeft || e.endsDeath() {
 			deaths = slices.DeleteFunc(deaths, func(d Event) bool { return d.Node == e.Node })
 		}

@@ -10,7 +10,7 @@ const FreshFailure = 200 * time.Millisecond
 // one failed probe.
 const contactTTL = 2 * probeInterval
 
-// outageProbes is more than the probes that fail in a row by chance.
+// outageProbes is the number of consecutive failed probes that indicates an outage. Two may fail by chance.
 const outageProbes = 3
 
 const (
@@ -114,7 +114,8 @@ func (p *peer) restartWait(now time.Time) {
 }
 
 // countIdleTime adds the time since the last review to p.idle if the receiver was reachable. An outage
-// pauses the count. It must not reset it, or one failed request a minute would prolong the wait for ever.
+// pauses the count. It resets only a count that has just begun, or one failed request a minute would prolong
+// the wait for ever.
 func (p *peer) countIdleTime(l Local, reviewed, now time.Time) {
 	if now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
 		p.idle += now.Sub(reviewed)

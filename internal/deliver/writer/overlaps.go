@@ -96,7 +96,7 @@ func (l *overlapLog) confirmSplit(peer string, from, now time.Time) {
 	l.overlaps = append(l.overlaps, overlap{peer, from.Add(-overlapLead), now.Add(overlapTail)})
 }
 
-// endOverlaps ends the overlaps with a peer that is in contact again.
+// endOverlaps makes the overlaps with a peer that is in contact again last no longer than end.
 func (l *overlapLog) endOverlaps(peer string, end time.Time) {
 	for i, o := range l.overlaps {
 		if o.peer == peer && o.until.After(end) {
