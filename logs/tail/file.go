@@ -170,6 +170,13 @@ func (f *file) hasNewExcludedName() bool {
 	return len(f.log.exclusions) > 0 && f.limit == math.MaxInt64 && f.log.excludes(findCurrentPath(f.fd))
 }
 
+// isStale reports whether f has been deleted by another host. Unlike a local disk, NFS does not keep
+// such a file for its open descriptors.
+func (f *file) isStale() bool {
+	_, err := f.src.ReadAt(make([]byte, 1), f.off)
+	return errors.Is(err, unix.ESTALE)
+}
+
 // isDecompressed reports whether f is compressed, and its decompressor has reached the end.
 func (f *file) isDecompressed() bool { return f.compressed != nil && f.compressed.complete }
 

@@ -161,7 +161,7 @@ func (c *contentTracker) findReplaced(f *file, now time.Time) (p *position, wait
 
 	old := c.files.findReader(p)
 	if f.hasContent(p) {
-		if old == nil || isPrefix(old, f) {
+		if old == nil || isPrefix(old, f) || old.isStale() {
 			return p, false
 		}
 	}
@@ -371,6 +371,11 @@ func (c *contentTracker) verifyContent(f *file, now time.Time) bool {
 
 // restartFile identifies the new content of an open file.
 func (c *contentTracker) restartFile(f *file, now time.Time) {
+	if f.isStale() {
+		c.closeStale(f, now)
+		return
+	}
+
 	p := f.pos
 	wasEmpty := p.isEmpty() && f.off == 0
 	if wasEmpty && f.target == nil { // it was renamed before its first line
@@ -386,13 +391,7 @@ func (c *contentTracker) restartFile(f *file, now time.Time) {
 		return
 	}
 
-	// The position keeps the state of the reader, so that a copy of the old content continues there.
-	c.batch.detachFile(f)
-	p.read = f.off
-	p.origin = f.origin
-	c.store.releasePosition(p)
-	f.pos = nil
-
+	c.releaseContent(f)
 	if f.target == nil { // the configuration does not select the new content
 		c.files.closeFile(f)
 		return
@@ -409,4 +408,32 @@ func (c *contentTracker) restartFile(f *file, now time.Time) {
 	f.hole = hole{afterTruncation: !wasEmpty || f.hole.afterTruncation}
 	f.seek(0)
 	c.reidentifyFile(f, now)
+}
+
+// releaseContent separates f from its position. The position keeps the state of the reader, so that a
+// copy of the old content continues there.
+func (c *contentTracker) releaseContent(f *file) {
+	c.batch.detachFile(f)
+	f.pos.read = f.off
+	f.pos.origin = f.origin
+	c.store.releasePosition(f.pos)
+	f.pos = nil
+}
+
+// closeStale closes a file whose descriptor can no longer be read. The next poll opens its path again,
+// even if the inode number is the same.
+func (c *contentTracker) closeStale(f *file, now time.Time) {
+	p := f.pos
+	mayLoseLines := f.target == nil && f.countUnread() > 0
+	if f.target != nil {
+		c.files.detachFile(f.target, now)
+	}
+
+	c.releaseContent(f)
+	c.files.closeFile(f)
+	c.findRotatedFiles(f.log, now)
+
+	if mayLoseLines && c.files.findReader(p) == nil {
+		reportSuspectedLoss(c.faults, f.path, "stale file handle: its unread lines are lost if another host has deleted it")
+	}
 }

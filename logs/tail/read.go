@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/divvy-collector/divvy/logs"
@@ -117,6 +118,9 @@ func (r *batchReader) readFile(f *file, now time.Time) (more bool) {
 	n, err := f.src.ReadAt(buf, f.off-int64(k))
 	switch {
 	case errors.Is(err, errSeekPending):
+		return true
+	case errors.Is(err, syscall.ESTALE):
+		r.tracker.closeStale(f, now)
 		return true
 	case err != nil && !errors.Is(err, io.EOF):
 		r.logs.reportProblem(f.log, f.path, err)
