@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -136,18 +137,32 @@ func (a gitArguments) buildSource() (clone.Source, error) {
 		}
 	}
 
-	if a.ProxyURL != "" {
-		proxies := httpproxy.Config{HTTPProxy: a.ProxyURL, HTTPSProxy: a.ProxyURL, NoProxy: a.NoProxy}
-		if to, err := url.Parse(a.Repository); err == nil {
-			proxy, err := proxies.ProxyFunc()(to)
-			errs = append(errs, err)
-			if proxy != nil {
-				s.ProxyURL = proxy.String()
-			}
-		}
+	proxy, err := a.findProxy()
+	if proxy != nil {
+		s.ProxyURL = proxy.String()
+	}
+	return s, errors.Join(append(errs, err)...)
+}
+
+// findProxy returns proxy_url if it applies to the repository, or else nil.
+func (a gitArguments) findProxy() (*url.URL, error) {
+	endpoint, err := transport.NewEndpoint(a.Repository)
+	if err != nil {
+		return nil, err
 	}
 
-	return s, errors.Join(errs...)
+	to := &url.URL{Scheme: endpoint.Protocol, Host: endpoint.Host}
+	if endpoint.Port != 0 {
+		to.Host += ":" + strconv.Itoa(endpoint.Port)
+	}
+
+	// SSH can use only SOCKS5, and httpproxy has proxies only for HTTP.
+	if to.Scheme == "ssh" && strings.HasPrefix(a.ProxyURL, "socks5") {
+		to.Scheme = "https"
+	}
+
+	proxies := httpproxy.Config{HTTPProxy: a.ProxyURL, HTTPSProxy: a.ProxyURL, NoProxy: a.NoProxy}
+	return proxies.ProxyFunc()(to)
 }
 
 // A gitImport is a running import.git. It starts with the files from a previous run, so that an
