@@ -111,11 +111,7 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 		return f.parse(text)
 	}
 
-	location := f.location
-	if location == nil {
-		location = time.UTC
-	}
-	t, err := time.ParseInLocation(f.layout, string(text), location)
+	t, err := f.parseLayout(string(text))
 	if err != nil {
 		return 0, false
 	}
@@ -134,6 +130,14 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 		}
 	}
 	return unixNano(t)
+}
+
+// parseLayout parses text. Without a location, a zone name such as CEST is that of the local zone.
+func (f *Format) parseLayout(text string) (time.Time, error) {
+	if f.location == nil {
+		return time.Parse(f.layout, text)
+	}
+	return time.ParseInLocation(f.layout, text, f.location)
 }
 
 // findClosest returns the time among at(-n) … at(n) that is closest to now.

@@ -40,6 +40,11 @@ func TestFormats(t *testing.T) {
 	f("2006-01-02 15:04", "Europe/Berlin", "2026-03-29 02:30", "2026-03-29T01:30:00Z")
 	f("2006-01-02 15:04", "Europe/Berlin", "2026-10-25 02:30", "2026-10-25T01:30:00Z")
 	f("2006-01-02 15:04 -0700", "Europe/Berlin", "2026-07-01 12:00 +0000", "2026-07-01T12:00:00Z")
+	setLocalZone(t, "Europe/Berlin")
+	f("2006-01-02 15:04 MST", "", "2026-07-01 12:00 CEST", "2026-07-01T10:00:00Z")
+	f("RFC1123", "", "Wed, 01 Jul 2026 12:00:00 CEST", "2026-07-01T10:00:00Z")
+	f("ANSIC", "", "Wed Jul  1 12:00:00 2026", "2026-07-01T12:00:00Z")
+	setLocalZone(t, "UTC")
 	f("2006-01-02 15:04 MST", "", "2026-07-01 12:00 CEST", "2026-07-01T12:00:00Z")
 	f("2006-01-02 15:04:05", "", "2026-07-01 12:00:05.123", "2026-07-01T12:00:05.123Z")
 	f("2006-01-02 15:04:05", "", "2026-07-01 12:00:05,5", "2026-07-01T12:00:05.5Z")
@@ -59,6 +64,19 @@ func TestFormats(t *testing.T) {
 	f("Jan _2 15:04:05", "", "Jan  1 20:00:00", "2025-12-31T23:59:00Z")
 	f("Jan _2 15:04:05", "Asia/Tokyo", "Jan  1 10:00:00", "2025-12-31T23:59:00Z")
 	f("Jan _2 15:04:05", "UTC", "Jan  2 06:00:00", "2025-01-02T06:00:00Z")
+}
+
+// setLocalZone replaces the host's time zone until the end of the test.
+func setLocalZone(t *testing.T, name string) {
+	t.Helper()
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	before := time.Local
+	time.Local = zone
+	t.Cleanup(func() { time.Local = before })
 }
 
 func TestInvalidFormatsAreRejected(t *testing.T) {
