@@ -188,16 +188,3 @@ func (t *table) countNodes(peers []*peerState) int {
 	}
 	return count
 }
-
-// limitReturn returns from, or the earlier time at which a leaving peer would break the quorum. That
-// time is at least Config.Lead/5 after now, so that peers learn it in time.
-func (t *table) limitReturn(now, from time.Time) time.Time {
-	view := t.currentView()
-	dates := view.Dates(now, from)
-	i := slices.IndexFunc(dates, func(effective time.Time) bool { return view.Size(effective) < t.cfg.Quorum.Size })
-	if i < 0 {
-		return from
-	}
-
-	return maxTime(dates[i], truncateMillis(now.Add(t.cfg.Lead/5)))
-}

@@ -11,8 +11,9 @@ import (
 //	leaving node ───────────┤ Until
 //	joining node            ◄── gap ──├───────── From
 //
-// The joining node prevents the gap by choosing an earlier From. The leaving
-// node does not wait, because its time to stop is limited.
+// With a quorum, the gap begins when too few nodes serve. The joining nodes
+// prevent it by choosing an earlier From. The leaving node does not wait,
+// because its time to stop is limited.
 
 // findServiceEnd returns the time at which the last of the peers that serve now
 // stops. The result is now if no peer serves, and zero if a serving peer has
@@ -41,6 +42,10 @@ func (t *table) findServiceEnd(now time.Time) time.Time {
 // Other joining nodes need a fifth of a lead to learn the result, so a gap that
 // is closer, or has begun, is only shortened.
 func (t *table) limitFrom(now, from time.Time) time.Time {
+	if t.hasHadQuorum(now) {
+		from = minNonZeroTime(from, t.limitToQuorum(now, from))
+	}
+
 	end := t.findServiceEnd(now)
 	if end.IsZero() || !end.Before(from) {
 		return from
@@ -51,6 +56,28 @@ func (t *table) limitFrom(now, from time.Time) time.Time {
 		return from
 	}
 	return minNonZeroTime(from, maxTime(end, truncateMillis(now.Add(t.cfg.Lead/5))))
+}
+
+// limitToQuorum returns from, or the earlier time at which a leaving peer would break the quorum. That
+// time is at least Config.Lead/5 after now, so that peers learn it in time.
+func (t *table) limitToQuorum(now, from time.Time) time.Time {
+	view := t.currentView()
+	dates := view.Dates(now, from)
+	i := slices.IndexFunc(dates, func(effective time.Time) bool { return view.Size(effective) < t.cfg.Quorum.Size })
+	if i < 0 {
+		return from
+	}
+
+	return maxTime(dates[i], truncateMillis(now.Add(t.cfg.Lead/5)))
+}
+
+// hasHadQuorum reports whether the cluster needs a quorum, and has reached it at some time.
+func (t *table) hasHadQuorum(now time.Time) bool {
+	if t.cfg.Quorum.Size <= 1 {
+		return false
+	}
+	since, isBelow := t.currentView().Below(now)
+	return !isBelow || !since.IsZero()
 }
 
 // closeGap moves an announced From forward if a gap has appeared before it.

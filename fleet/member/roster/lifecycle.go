@@ -84,9 +84,6 @@ func (lc *lifecycle) tryJoin(now time.Time) {
 	if lc.table.hasParticipants(now) {
 		from = lc.table.limitFrom(now, truncateMillis(now.Add(lc.chooseJoinLead(now))))
 	}
-	if lc.isReturning {
-		from = lc.table.limitReturn(now, from)
-	}
 
 	lc.table.self.From = from
 	lc.table.self.Until = time.Time{}

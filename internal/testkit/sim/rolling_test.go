@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
@@ -123,6 +124,27 @@ func TestReplacingAllNodesLeavesNoSlotWithoutAnOwner(t *testing.T) {
 			w.after(5*time.Second, n.Leave)
 		}
 		for i := range 1 + rnd.IntN(3) {
+			w.after(time.Duration(rnd.IntN(7500))*time.Millisecond, func() { w.Start(fmt.Sprint("new-", i)) })
+		}
+		w.Run(30 * time.Second)
+		return w.checkExactlyOnce(settled)
+	})
+}
+
+// The same with a quorum of two, which the first replacement does not meet alone.
+func TestReplacingAllNodesKeepsTheQuorum(t *testing.T) {
+	forEachSeed(t, 60, func(seed uint64) string {
+		rnd := rand.New(rand.NewPCG(seed, 12))
+		c := healthyConfig(seed)
+		c.Loss = 0 // a lost message may delay a join until the old nodes have stopped
+		c.Quorum = owner.Quorum{Size: 2}
+		w := New(c)
+		settled := w.startCluster(3)
+
+		for _, n := range w.Alive() {
+			w.after(5*time.Second+time.Duration(rnd.IntN(500))*time.Millisecond, n.Leave)
+		}
+		for i := range 2 + rnd.IntN(2) {
 			w.after(time.Duration(rnd.IntN(7500))*time.Millisecond, func() { w.Start(fmt.Sprint("new-", i)) })
 		}
 		w.Run(30 * time.Second)
