@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	spaces     = " \t\n\f\r" // \s in the patterns; strings.TrimSpace removes more
 	quotedText = `"(?:[^"\\]|\\.)*"`
 	labelSet   = `\{((?:[^"}]|` + quotedText + `)*)\}`
 )
@@ -62,7 +63,7 @@ func normaliseItem(line string) (_ string, isSample bool) {
 	}
 
 	if m := sampleItem.FindStringSubmatch(line); m != nil {
-		return formatSample(`"`+m[1]+`",`+m[2], m[3]), true
+		return formatSample(`"`+m[1]+`",`+m[2], m[3])
 	}
 
 	m := labelledItem.FindStringSubmatch(line)
@@ -71,26 +72,26 @@ func normaliseItem(line string) (_ string, isSample bool) {
 	}
 
 	pairs, _ := splitPairs(labelPair, m[2])
-	_, err := strconv.ParseFloat(strings.TrimSpace(m[4]), 64)
+	_, err := strconv.ParseFloat(strings.Trim(m[4], spaces), 64)
 	hasOnlyNumber := err == nil && m[1] == "" && m[3] == ""
 	hasNameLabel := slices.ContainsFunc(pairs, pair.isNameLabel)
 	if slices.ContainsFunc(pairs, pair.isMetricName) || (hasNameLabel && hasOnlyNumber) {
-		return formatSample(m[2], strings.TrimSpace(m[4])), true
+		return formatSample(m[2], strings.Trim(m[4], spaces))
 	}
 
-	item := strings.TrimSpace(formatTime(m[1]) + " " + sortLabels(m[2], ", "))
-	if strings.TrimSpace(m[3]) != "" {
+	item := strings.Trim(formatTime(m[1])+" "+sortLabels(m[2], ", "), spaces)
+	if strings.Trim(m[3], spaces) != "" {
 		item += " metadata=" + sortLabels(m[3], ", ")
 	}
 	return item + m[4], false
 }
 
 // formatSample returns a sample as prometheus.echo prints it. The labels include the metric name.
-func formatSample(labels, value string) string {
+func formatSample(labels, value string) (_ string, hasValidLabels bool) {
 	value = formatNumber(value, 'g')
 	pairs, ok := splitPairs(labelPair, labels)
 	if !ok {
-		return "{" + labels + "} " + value
+		return "{" + labels + "} " + value, false
 	}
 
 	name := ""
@@ -118,7 +119,7 @@ func formatSample(labels, value string) string {
 	if !strings.ContainsAny(value, "={") { // otherwise it could be read as fields or as labels
 		series = strings.TrimSuffix(series, "{}")
 	}
-	return strings.TrimSpace(series + " " + value)
+	return strings.Trim(series+" "+value, spaces), true
 }
 
 // formatNumber returns a number in a format of strconv.FormatFloat, and any other text unchanged.
@@ -166,7 +167,7 @@ func (p pair) sortKey() string {
 
 // splitPairs returns false unless text consists of matches of syntax.
 func splitPairs(syntax *regexp.Regexp, text string) (pairs []pair, ok bool) {
-	for strings.TrimSpace(text) != "" {
+	for strings.Trim(text, spaces) != "" {
 		m := syntax.FindStringSubmatch(text)
 		if m == nil {
 			return nil, false

@@ -80,6 +80,11 @@ func FuzzNormalisedOutputIsAccepted(f *testing.F) {
 	f.Add(`m { b = "2" , le="1.0", }  5e0`)
 	f.Add(`2026-01-02T03:04:05.10Z {b="2",a="1"} metadata={d="",c="3"} x`)
 	f.Add(`span kind = 2  attributes.a b="x y" name="n"`)
+	f.Add("\r ")
+	f.Add("A{}00\v")
+	f.Add("{\v,}0")
+	f.Add("A{0 0}0\nA 0")
+	f.Add("span 0A=\v 0=0")
 	f.Fuzz(func(t *testing.T, output string) {
 		lines := splitLines(output)
 		expected := strings.Join(normaliseOutput(lines), "\n")

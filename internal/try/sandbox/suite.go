@@ -151,7 +151,7 @@ func (t *Test) Compare(got []string) []string {
 
 func trimLines(lines []string) (trimmed []string) {
 	for _, line := range lines {
-		line = strings.TrimRight(line, " \t")
+		line = strings.TrimRight(line, spaces)
 		if line != "" {
 			trimmed = append(trimmed, line)
 		}
