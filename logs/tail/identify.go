@@ -397,7 +397,6 @@ func (c *contentTracker) restartFile(f *file, now time.Time) {
 		return
 	}
 
-	f.log.removeFile(f)
 	c.logs.enqueue(f.log)
 
 	info, _ := statFile(f.fd)
@@ -410,30 +409,31 @@ func (c *contentTracker) restartFile(f *file, now time.Time) {
 	c.reidentifyFile(f, now)
 }
 
-// releaseContent separates f from its position. The position keeps the state of the reader, so that a
-// copy of the old content continues there.
+// releaseContent separates f from its position and its log. The position keeps the state of the reader, so
+// that a copy of the old content continues there.
 func (c *contentTracker) releaseContent(f *file) {
 	c.batch.detachFile(f)
 	f.pos.read = f.off
 	f.pos.origin = f.origin
 	c.store.releasePosition(f.pos)
 	f.pos = nil
+	f.log.removeFile(f)
 }
 
 // closeStale closes a file whose descriptor can no longer be read. The next poll opens its path again,
 // even if the inode number is the same.
 func (c *contentTracker) closeStale(f *file, now time.Time) {
 	p := f.pos
-	mayLoseLines := f.target == nil && f.countUnread() > 0
+	hasUnreadLines := f.countUnread() > 0
 	if f.target != nil {
 		c.files.detachFile(f.target, now)
 	}
 
 	c.releaseContent(f)
+	c.findRotatedFiles(f.log, now) // before closeFile retires a log without a target
 	c.files.closeFile(f)
-	c.findRotatedFiles(f.log, now)
 
-	if mayLoseLines && c.files.findReader(p) == nil {
+	if hasUnreadLines && c.files.findReader(p) == nil {
 		reportSuspectedLoss(c.faults, f.path, "stale file handle: its unread lines are lost if another host has deleted it")
 	}
 }

@@ -68,6 +68,23 @@ func TestStaleFilesLoseAndRepeatNoLine(t *testing.T) {
 	}
 }
 
+// A pattern such as *.log no longer selects the log when its descriptor fails.
+func TestStaleFileWithoutATargetContinuesInItsCopy(t *testing.T) {
+	r := newFixture(t, Settings{})
+	r.write("app.log", lines(0, 200))
+	r.advance(time.Second)
+
+	r.write("app.log", lines(200, 300))
+	r.makeStale()
+	r.compress("app.log")
+	r.selectFiles()
+	for range 5 {
+		r.advance(time.Second)
+	}
+
+	r.expectLines(upTo(300)...)
+}
+
 func TestUnreadLinesOfAStaleFileAreReported(t *testing.T) {
 	f := func(unread string, want int) {
 		t.Helper()
@@ -90,4 +107,19 @@ func TestUnreadLinesOfAStaleFileAreReported(t *testing.T) {
 
 	f("", 0)
 	f(lines(200, 210), 1)
+}
+
+// NFS caches the attributes of a path, so a read can fail before a poll sees the deletion.
+func TestStaleFileIsReportedBeforeItsPathDisappears(t *testing.T) {
+	r := newFixture(t, Settings{})
+	r.write("app.log", lines(0, 200))
+	r.advance(time.Second)
+
+	r.write("app.log", lines(200, 210))
+	r.makeStale()
+	r.advance(time.Second)
+
+	if got := r.policy.faults.List(); len(got) != 1 {
+		t.Errorf("got %v; want one condition", got)
+	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 

@@ -22,7 +22,7 @@ import (
 type Format struct {
 	parse    func(text []byte) (ns int64, ok bool) // nil: layout is used
 	layout   string
-	location *time.Location // nil: UTC
+	location *time.Location // nil: UTC, except for the names of the local zone
 	yearless bool           // the layout has a date, but no year
 	dateless bool           // the layout has neither
 }
