@@ -37,9 +37,12 @@ func TestServerSupportsObjectsRBACAndRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.CoreV1().Pods("shop").List(t.Context(), metav1.ListOptions{}); err != nil {
-		t.Errorf("a request that the role allows is rejected: %v", err)
-	}
+
+	// The authorizer learns of the role from a watch, so it lags behind Apply.
+	s.WaitUntil(time.Minute, "the role allows a list of pods", func() bool {
+		_, err := c.CoreV1().Pods("shop").List(t.Context(), metav1.ListOptions{})
+		return err == nil
+	})
 	if _, err := c.CoreV1().Secrets("shop").List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
 		t.Errorf("a request that no role allows returns %v", err)
 	}
