@@ -14,6 +14,14 @@ func (staleReader) ReadAt([]byte, int64) (int, error) {
 	return 0, &fs.PathError{Op: "read", Err: syscall.ESTALE}
 }
 
+// newReadFixture returns a fixture that has read the first 200 lines of app.log.
+func newReadFixture(t *testing.T) *fixture {
+	r := newFixture(t, Settings{})
+	r.write("app.log", lines(0, 200))
+	r.advance(time.Second)
+	return r
+}
+
 // makeStale makes all open files unreadable, and leaves their paths as they are.
 func (r *fixture) makeStale() {
 	for _, files := range r.files.byInode {
@@ -49,9 +57,7 @@ func TestStaleFilesLoseAndRepeatNoLine(t *testing.T) {
 
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			r := newFixture(t, Settings{})
-			r.write("app.log", lines(0, 200))
-			r.advance(time.Second)
+			r := newReadFixture(t)
 
 			r.makeStale()
 			change(r)
@@ -68,11 +74,27 @@ func TestStaleFilesLoseAndRepeatNoLine(t *testing.T) {
 	}
 }
 
+// The file becomes stale while the receiver rejects a batch of its lines.
+func TestStaleFileDuringAnOutageLosesAndRepeatsNoLine(t *testing.T) {
+	r := newReadFixture(t)
+	r.sink.dead = true
+	r.write("app.log", lines(200, 250))
+	r.advance(time.Second)
+
+	r.makeStale()
+	r.replace("app.log", lines(250, 300))
+	r.advance(time.Second)
+
+	r.sink.dead = false
+	for range 5 {
+		r.advance(time.Second)
+	}
+	r.expectLines(upTo(300)...)
+}
+
 // A pattern such as *.log no longer selects the log when its descriptor fails.
 func TestStaleFileWithoutATargetContinuesInItsCopy(t *testing.T) {
-	r := newFixture(t, Settings{})
-	r.write("app.log", lines(0, 200))
-	r.advance(time.Second)
+	r := newReadFixture(t)
 
 	r.write("app.log", lines(200, 300))
 	r.makeStale()
@@ -88,9 +110,7 @@ func TestStaleFileWithoutATargetContinuesInItsCopy(t *testing.T) {
 func TestUnreadLinesOfAStaleFileAreReported(t *testing.T) {
 	f := func(unread string, want int) {
 		t.Helper()
-		r := newFixture(t, Settings{})
-		r.write("app.log", lines(0, 200))
-		r.advance(time.Second)
+		r := newReadFixture(t)
 
 		r.write("app.log", unread)
 		r.makeStale()
@@ -111,9 +131,7 @@ func TestUnreadLinesOfAStaleFileAreReported(t *testing.T) {
 
 // NFS caches the attributes of a path, so a read can fail before a poll sees the deletion.
 func TestStaleFileIsReportedBeforeItsPathDisappears(t *testing.T) {
-	r := newFixture(t, Settings{})
-	r.write("app.log", lines(0, 200))
-	r.advance(time.Second)
+	r := newReadFixture(t)
 
 	r.write("app.log", lines(200, 210))
 	r.makeStale()
