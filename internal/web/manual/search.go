@@ -55,16 +55,18 @@ func (s Section) Label() string {
 //
 // One or two words are keywords, and select the sections that contain them all. The page that they name
 // ranks first, then whole words above parts of words, and headings above page titles above text.
-// For a longer query, or keywords that no section contains, any word suffices and rare words count most.
+// For a longer query, or keywords that no current section has, any word suffices and rare words count most.
 //
 // Equal results keep their order. The upgrade notes of a version rank last, unless they have all words
-// and one of these is in their title or heading.
+// and one of these is "upgrade" or in their heading.
 func Search(sections []Section, query string, limit int) (results []Result, total int) {
 	words := splitQuery(query)
 	if len(words) <= maxKeywords {
 		results = matchKeywords(sections, words)
 	}
-	if len(results) == 0 {
+
+	hasAnswer := slices.ContainsFunc(results, func(r Result) bool { return r.nameScore+r.currentScore > 0 })
+	if !hasAnswer {
 		results = matchQuestion(sections, query)
 		words = append(words, listStems(words)...)
 	}
@@ -201,7 +203,8 @@ func matchSection(s Section, words []string) (Result, bool) {
 	}
 
 	isAboutVersion := s.Page == upgradeNotesPage && !isIntroduction
-	if !isAboutVersion || result.headingScore > 0 {
+	isRequested := slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "upgrade") || hasWholeWord(heading, w) })
+	if !isAboutVersion || isRequested {
 		result.currentScore = 1
 	}
 

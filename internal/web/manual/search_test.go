@@ -76,6 +76,9 @@ func TestUpgradeNotesRankLastUnlessRequested(t *testing.T) {
 	}
 
 	f("old lines", "logs")
+	f("no lines", "logs") // "no" and "not" also begin "notes"
+	f("lines are not dropped", "logs")
+	f("dropped lines", "logs") // only the notes have both words
 	f("upgrade old lines", "upgrade-notes")
 	f("0.2.0", "upgrade-notes")
 }
@@ -128,6 +131,9 @@ func TestCommonTermsFindTheirPageFirst(t *testing.T) {
 
 	f("cardinality", "aggregation")
 	f("high availability", "clustering")
+	f("high memory", "operate#memory")
+	f("i/o timeout", "errors")
+	f("tls: certificate required", "errors")
 	f("kube-state-metrics", "kubernetes")
 	f("Grafana Cloud", "metrics")
 	f("upgrade notes", "upgrade-notes")
