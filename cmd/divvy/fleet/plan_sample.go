@@ -89,8 +89,9 @@ var wholeEntry = regexp.MustCompile(`^(\d+) (-?\d+) ` + labelsPattern + ` ` + la
 const maskMarker = "(redacted)"
 
 func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) error {
+	isSkipOfOlderNode := item.Outcome == tap.Notice && strings.Contains(item.Text, "too fast") // 0.5.0 lacks Skipped
 	switch {
-	case item.Outcome == tap.Notice && strings.Contains(item.Text, "too fast"):
+	case item.Skipped > 0, isSkipOfOlderNode:
 		return nil // the sample is only smaller
 	case item.Outcome == tap.Notice:
 		return errors.New(item.Text)

@@ -38,3 +38,19 @@ func TestSampleRejectsAlteredItems(t *testing.T) {
 	f(`{"resourceSpans":[{"schemaUrl":"/?token=(redacted)"}]}`, true, "masks secrets")
 	f(`2026-01-02T03:04:05Z {job="a"} text`, false, "upgrade it")
 }
+
+func TestSkippedItemsOnlyMakeTheSampleSmaller(t *testing.T) {
+	f := func(notice tap.Item, wantError bool) {
+		t.Helper()
+		notice.Outcome = tap.Notice
+
+		err := addToSample(&sandbox.Sample{}, notice, plan.Source{})
+		if (err != nil) != wantError {
+			t.Errorf("%+v gives the error %v", notice, err)
+		}
+	}
+
+	f(tap.Item{Text: "any wording", Skipped: 3}, false)
+	f(tap.Item{Text: "3 items came too fast to be shown; use a selector or --sample"}, false) // from 0.5.0
+	f(tap.Item{Text: "its items are missing: no response"}, true)
+}

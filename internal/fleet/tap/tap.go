@@ -51,7 +51,8 @@ type Item struct {
 	Node    string            `json:"node"`
 	Outcome string            `json:"outcome"` // one of the constants
 	Labels  map[string]string `json:"labels,omitempty"`
-	Text    string            `json:"text"` // as live debugging shows it
+	Text    string            `json:"text"`              // as live debugging shows it
+	Skipped int               `json:"skipped,omitempty"` // in a notice, the number of items that came too fast
 }
 
 // The outcomes of an Item.
@@ -118,7 +119,7 @@ func (h *Hub) Poll(r Request) ([]Item, error) {
 
 	if lost > 0 {
 		text := fmt.Sprintf("%d items came too fast to be shown; use a selector or --sample", lost)
-		items = append(items, Item{Node: h.node, Outcome: Notice, Text: text})
+		items = append(items, Item{Node: h.node, Outcome: Notice, Text: text, Skipped: lost})
 	}
 	return items, nil
 }

@@ -88,3 +88,27 @@ func TestRequestsGoOnlyToTapsOfOTLP(t *testing.T) {
 		}
 	})
 }
+
+func TestANoticeCountsTheSkippedItems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var feed live.Feed
+		hub := NewHub("a", func(string) (*live.Feed, error) { return &feed, nil }, hasNames)
+		request := Request{Sample: 1}
+		_, _ = hub.Poll(request)
+
+		const published = 20_000 // more than a watcher's buffer holds
+		for range published {
+			feed.Publish(func() string { return `{job="a"}` })
+		}
+
+		items, err := hub.Poll(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		shown := len(items) - 1
+		if notice := items[shown]; notice.Outcome != Notice || notice.Skipped != published-shown {
+			t.Errorf("%d items are followed by %+v", shown, notice)
+		}
+	})
+}
