@@ -1,11 +1,13 @@
 package args
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 	"unsafe"
 
@@ -83,8 +85,11 @@ func (t *Target) ConvertFrom(src any) error {
 		return syntax.ErrNoConversion
 	}
 
+	keys := v.MapKeys()
+	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
+
 	b := labels.NewScratchBuilder(v.Len())
-	for _, key := range slices.SortedFunc(slices.Values(v.MapKeys()), compareKeys) {
+	for _, key := range keys {
 		text, err := labelValue(v.MapIndex(key).Interface())
 		if err != nil {
 			return fmt.Errorf("label %q of the target %w", key.String(), err)
@@ -99,17 +104,6 @@ func (t *Target) ConvertFrom(src any) error {
 	return nil
 }
 
-// compareKeys orders map keys.
-func compareKeys(a, b reflect.Value) int {
-	switch {
-	case a.String() < b.String():
-		return -1
-	case a.String() > b.String():
-		return 1
-	}
-	return 0
-}
-
 // labelValue formats a scalar as a label value.
 func labelValue(src any) (string, error) {
 	if v, wrapped := src.(syntax.Value); wrapped {
@@ -122,7 +116,7 @@ func labelValue(src any) (string, error) {
 	if c, ok := src.(syntax.ConvertibleIntoCapsule); ok {
 		var text string
 		if err := c.ConvertInto(&text); err != nil {
-			return "", fmt.Errorf("is a %T: use a string, or convert.nonsensitive() if it may be shown", src)
+			return "", errors.New("is a secret or another capsule, but a plain string is needed here; a secret that may be shown needs convert.nonsensitive()")
 		}
 		return text, nil
 	}
