@@ -138,10 +138,11 @@ func (a gitArguments) buildSource() (clone.Source, error) {
 	}
 
 	proxy, err := a.findProxy()
+	errs = append(errs, err)
 	if proxy != nil {
 		s.ProxyURL = proxy.String()
 	}
-	return s, errors.Join(append(errs, err)...)
+	return s, errors.Join(errs...)
 }
 
 // findProxy returns proxy_url if it applies to the repository, or else nil.
