@@ -154,11 +154,11 @@ func (s *suspectSet) add(p []Piece, code string, judge func(series uint64) findi
 		}
 
 		next := suspect{searches: x.searches + 1}
-		var delay time.Duration // the first fault may be that of one sample
+		var delay time.Duration // a first fault or a doubled scrape says nothing about the next sample
 		if f := judge(q.Series); f == foundInvalid {
 			delay = invalidBackoff
 			next.sentAt = now.UnixMilli()
-		} else if f == foundRejected && isKnown {
+		} else if f == foundRejected && isKnown && code != DoubledReason {
 			delay = backoff.Delay(minSuspectBackoff, maxSuspectBackoff, x.searches-1)
 		}
 

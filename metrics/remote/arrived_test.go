@@ -126,6 +126,35 @@ func TestConflictIsLostUnlessAPeerHasMadeTheSameScrape(t *testing.T) {
 	f(Message2, false, 1)
 }
 
+// Prometheus rejects a whole request for the series of the second writer. The series that only the other
+// side of the split has doubled must not share such a request afterwards.
+func TestSeriesRecoverAfterASplitBesideASecondWriter(t *testing.T) {
+	for _, seconds := range []int{3, 10, 45} {
+		var view *cell.Cell[owner.View]
+		_, missing := countLost(t, func(c *Config) {
+			view = cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}))
+			c.Cluster = &writer.Cluster{Self: "a", View: view, Peers: func() []string { return nil }, Send: func(string, []byte) {}}
+			c.Endpoints[0].Message = Message1
+			c.Endpoints[0].Window = time.Hour
+		}, func(h *history) {
+			h.model.Reject(receivers.Rejection{Series: isOneOf(7), Cause: receivers.OutOfOrder})
+			h.scrapeFor(20)
+
+			view.Set(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b", Until: time.Now()}))
+			for range seconds {
+				h.writeAhead(time.Millisecond)
+				h.scrape()
+			}
+
+			view.Set(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}))
+			h.scrapeFor(60)
+		})
+		if missing != seconds {
+			t.Errorf("%d samples are missing, want only the %d that the other side has written", missing, seconds)
+		}
+	}
+}
+
 // A pod is replaced, and another node scrapes its successor, which has the same labels.
 func TestOvertakenStalenessMarkerIsNotLost(t *testing.T) {
 	f := func(message string, v float64, want int64) {
