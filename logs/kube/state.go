@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -61,20 +62,12 @@ func stateOf(pod *corev1.Pod, container string, now time.Time) (s containerState
 // hasContainer reports whether a container is in the pod's specification: its status may be missing
 // before the kubelet has seen it.
 func hasContainer(pod *corev1.Pod, container string) bool {
-	for _, list := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
-		for _, c := range list {
-			if c.Name == container {
-				return true
-			}
-		}
-	}
+	hasName := func(c corev1.Container) bool { return c.Name == container }
+	ephemeralHasName := func(c corev1.EphemeralContainer) bool { return c.Name == container }
 
-	for _, c := range pod.Spec.EphemeralContainers {
-		if c.Name == container {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(pod.Spec.Containers, hasName) ||
+		slices.ContainsFunc(pod.Spec.InitContainers, hasName) ||
+		slices.ContainsFunc(pod.Spec.EphemeralContainers, ephemeralHasName)
 }
 
 // readStatus derives the instances from a status as the kubelet does: see
