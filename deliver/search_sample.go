@@ -96,10 +96,16 @@ func (s *search) chooseWitnesses(parts []rejection, whole rejection, layer int) 
 		return sampleSeries(oldest, laterWitnesses, s.salt+uint64(layer))
 	}
 
+	// A sample, or the slow budget of doubtful searches, would overlook the few series that have recovered.
+	isMixed := s.mixed.isRecent()
+	if isMixed {
+		whole.priority = max(whole.priority, promising)
+	}
+
 	count := firstWitnesses
 	if s.hasOldPrefix(whole) {
 		count = min(count, max(laterWitnesses, len(oldest)/fanOut)) // these requests have no budget
-	} else if len(oldest) <= maxExactSeries {
+	} else if len(oldest) <= maxExactSeries || isMixed {
 		// The loop below divides the count by the parts, and the largest part needs all its series.
 		count = len(oldest) * len(parts)
 	}

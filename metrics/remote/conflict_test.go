@@ -285,6 +285,9 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 	for _, one := range []int{0, 30, 147} {
 		f(fmt.Sprint("only series ", one), 1, 150, 16, func(_, n int) bool { return n == one })
 	}
+	for _, one := range []int{0, 300, 747} {
+		f(fmt.Sprint("series ", one, " among 250 of each target"), 2, 750, 16, func(_, n int) bool { return n == one })
+	}
 	f("one of three", 1, 9, 12, func(_, n int) bool { return n == 3 })
 	for _, scrapes := range []int{6, 8, 9, 12} {
 		f(fmt.Sprint("all but one after ", scrapes), long.Pick(4, 10), 180, scrapes, func(target, n int) bool { return target+n > 0 })
