@@ -57,7 +57,7 @@ require (
 	github.com/jaegertracing/jaeger-idl v0.11.1
 	github.com/jcmturner/gokrb5/v8 v8.4.4
 	github.com/jmespath-community/go-jmespath v1.1.1
-	github.com/klauspost/compress v1.20.3
+	github.com/klauspost/compress v1.21.0
 	github.com/lib/pq v1.12.3
 	github.com/microsoft/go-mssqldb v1.12.0
 	github.com/miekg/dns v1.1.74

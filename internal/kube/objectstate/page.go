@@ -50,6 +50,7 @@ func (r *resource) encodeSeries(object any, supervisor *supervise.Supervisor) []
 	}
 
 	text.Grow(s2.MaxEncodedLen(text.Len()))
+	//lint:ignore SA1019 The successor of S2 is another module.
 	return bytes.Clone(s2.Encode(text.AvailableBuffer(), text.Bytes()))
 }
 

@@ -43,23 +43,19 @@ const (
 // A Decoder inflates one body at a time. The zero value is ready to use. Its buffers are reused.
 type Decoder struct {
 	input    timedReader
-	buffered *bufio.Reader // the library has a fast path for this type
+	buffered bufio.Reader // the library has a fast path for this type
 	stream   gzip.Reader
 }
 
 // Gzip inflates the gzip members in src into dst, or into a new slice if dst is too small. It
 // returns the output so far even on error.
 func (d *Decoder) Gzip(dst, src []byte, b Bounds) ([]byte, error) {
-	if d.buffered == nil {
-		d.buffered = bufio.NewReader(nil)
-	}
-
 	d.input = timedReader{rest: src, deadline: b.Deadline}
 	d.buffered.Reset(&d.input)
 	defer func() { d.input.rest = nil }() // the decoder must not keep the body alive
 
 	out := slices.Grow(dst[:0], min(estimateSize(src), max(b.Bytes, 0)))
-	err := d.stream.Reset(d.buffered)
+	err := d.stream.Reset(&d.buffered)
 	if err == io.EOF {
 		return out, io.ErrUnexpectedEOF
 	}
