@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,6 +51,49 @@ func TestLineThatMakesTheReceiverFailDoesNotStopItsStream(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A stop does not drain the quarantine, but must not cancel a request that the receiver then accepts.
+func TestStopRepeatsNoRequestOfTheQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBackoff = 2 * time.Second })
+		defer fx.close()
+
+		var isRepaired atomic.Bool
+		arrivals := make(chan struct{}, 10)
+		fx.setIntercept(func(w http.ResponseWriter, body []byte) bool {
+			if !bytes.Contains(body, []byte("poison")) {
+				return false
+			}
+			if !isRepaired.Load() {
+				w.WriteHeader(http.StatusInternalServerError)
+				return true
+			}
+
+			arrivals <- struct{}{}
+			time.Sleep(time.Second)
+			return false
+		})
+
+		fx.appendLine("poison", "pod", "a")
+		for n := range 60 {
+			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
+			time.Sleep(time.Second)
+		}
+		if fx.Status()[0].Apart == 0 {
+			t.Fatal("the line is not in the quarantine")
+		}
+
+		isRepaired.Store(true)
+		<-arrivals
+		fx.stop()
+		fx.start()
+		time.Sleep(5 * time.Minute)
+
+		if len(arrivals) > 0 || len(fx.Lines()) != 61 {
+			t.Errorf("%d repeated requests, and %d lines; want 0 and 61", len(arrivals), len(fx.Lines()))
+		}
+	})
 }
 
 func TestWebPageIsNotAnAcknowledgement(t *testing.T) {

@@ -66,9 +66,6 @@ func (q *quarantineState) pauseTenant(tenant string, a deliver.Answer) {
 	q.last = now
 	q.lastError = a.Text
 
-	if q.pausedUntil == nil {
-		q.pausedUntil = map[string]time.Time{}
-	}
 	q.pausedUntil[tenant] = now.Add(max(minTenantPause, a.RetryAfter))
 }
 

@@ -56,6 +56,7 @@ func newQueueSet(shared *sharedState, prefix string, cfg deliver.Config, probe f
 		stamper:     stamper{cluster: shared.cfg.Cluster, settings: &shared.settings},
 		route:       route{relayWanted: make(chan struct{}, 1)},
 		bundler:     bundler{cluster: shared.cfg.Cluster},
+		quarantine:  quarantineState{pausedUntil: map[string]time.Time{}},
 	}
 	qs.require = sync.OnceFunc(func() { close(qs.required) })
 	qs.inbox.store = qs.storeGuestRecords

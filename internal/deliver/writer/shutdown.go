@@ -42,6 +42,11 @@ func (e *Endpoint) emptyQueues(handOver bool) {
 		if hasHandover && !qs.handOverAll(cmp.Or(qs.handover, newHandover(qs))) {
 			qs.drain(time.Until(deadline), e.flush)
 		}
+
+		// No drain waits for the quarantine, and a cancelled request may arrive twice.
+		if time.Now().Before(deadline) {
+			newHandover(qs).suspendQueues(qs.listRunnersOf(quarantineRole))
+		}
 	})
 }
 
