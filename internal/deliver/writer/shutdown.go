@@ -44,7 +44,7 @@ func (e *Endpoint) emptyQueues(handOver bool) {
 		}
 
 		// No drain waits for the quarantine, and a cancelled request may arrive twice.
-		if time.Now().Before(deadline) {
+		if time.Now().Before(deadline) && qs.drainCtx.Err() == nil {
 			newHandover(qs).suspendQueues(qs.listRunnersOf(quarantineRole))
 		}
 	})

@@ -35,7 +35,7 @@ func Encode(body []byte) Page {
 
 	buffer := buffers.Get(s2.MaxEncodedLen(len(body)))
 	defer buffers.Put(buffer)
-	//lint:ignore SA1019 Nodes of older releases read this format.
+	//lint:ignore SA1019 Older releases cannot read the format that succeeds S2.
 	return bytes.Clone(s2.Encode(buffer[:cap(buffer)], body))
 }
 
