@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -53,45 +54,104 @@ func TestLineThatMakesTheReceiverFailDoesNotStopItsStream(t *testing.T) {
 	}
 }
 
-// A stop does not drain the quarantine, but must not cancel a request that the receiver then accepts.
-func TestStopRepeatsNoRequestOfTheQuarantine(t *testing.T) {
+// startQuarantinedRequest puts one of 61 lines into the quarantine, and returns while the receiver takes delay to
+// accept it. It also returns the number of requests with that line from then on; only the first is delayed.
+func (fx *fixture) startQuarantinedRequest(delay time.Duration) (requests *atomic.Int64) {
+	fx.t.Helper()
+
+	var isRepaired atomic.Bool
+	requests = new(atomic.Int64)
+	arrived := make(chan struct{})
+	fx.setIntercept(func(w http.ResponseWriter, body []byte) bool {
+		if !bytes.Contains(body, []byte("poison")) {
+			return false
+		}
+		if !isRepaired.Load() {
+			w.WriteHeader(http.StatusInternalServerError)
+			return true
+		}
+
+		if requests.Add(1) == 1 {
+			close(arrived)
+			time.Sleep(delay)
+		}
+		return false
+	})
+
+	fx.appendLine("poison", "pod", "a")
+	for n := range 60 {
+		fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
+		time.Sleep(time.Second)
+	}
+	if fx.Status()[0].Apart == 0 {
+		fx.t.Fatal("the line is not in the quarantine")
+	}
+
+	isRepaired.Store(true)
+	<-arrived
+	return requests
+}
+
+// A stop does not drain the quarantine. It waits for a request that the receiver is about to accept, but
+// not for one that hangs.
+func TestStopWaitsBrieflyForTheQuarantine(t *testing.T) {
+	f := func(name string, delay time.Duration, wantRequests int64) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBackoff = 2 * time.Second })
+				defer fx.close()
+				requests := fx.startQuarantinedRequest(delay)
+
+				start := time.Now()
+				fx.stop()
+				if elapsed := time.Since(start); elapsed > 4*time.Second {
+					t.Errorf("the stop took %s", elapsed)
+				}
+
+				fx.start()
+				time.Sleep(5 * time.Minute)
+				if requests.Load() != wantRequests || len(fx.Lines()) != 61 {
+					t.Errorf("%d requests, and %d lines; want %d and 61", requests.Load(), len(fx.Lines()), wantRequests)
+				}
+			})
+		})
+	}
+
+	f("slow", time.Second, 1)
+	f("hanging", time.Minute, 2)
+}
+
+// If a reload restores an endpoint that is still being drained, its lines do not wait for a request of the quarantine.
+func TestRestoredEndpointDoesNotWaitForTheQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBackoff = 2 * time.Second })
 		defer fx.close()
+		fx.startQuarantinedRequest(time.Minute)
 
-		var isRepaired atomic.Bool
-		arrivals := make(chan struct{}, 10)
-		fx.setIntercept(func(w http.ResponseWriter, body []byte) bool {
-			if !bytes.Contains(body, []byte("poison")) {
-				return false
+		// This line keeps the drain from ending.
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.appendLine("old", "pod", "b")
+
+		without := fx.cfg
+		without.Endpoints = nil
+		for _, cfg := range []Config{without, fx.cfg} {
+			time.Sleep(100 * time.Millisecond)
+			if err := fx.Update(cfg); err != nil {
+				t.Fatal(err)
 			}
-			if !isRepaired.Load() {
-				w.WriteHeader(http.StatusInternalServerError)
-				return true
-			}
-
-			arrivals <- struct{}{}
-			time.Sleep(time.Second)
-			return false
-		})
-
-		fx.appendLine("poison", "pod", "a")
-		for n := range 60 {
-			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
-			time.Sleep(time.Second)
-		}
-		if fx.Status()[0].Apart == 0 {
-			t.Fatal("the line is not in the quarantine")
 		}
 
-		isRepaired.Store(true)
-		<-arrivals
-		fx.stop()
-		fx.start()
+		fx.SetFault(nil)
+		restored := time.Now()
+		fx.appendLine("new", "pod", "b")
+		time.Sleep(time.Until(restored.Add(2 * time.Second)))
+		if !slices.Contains(fx.receivedLines(), "new") {
+			t.Error("the new line has not arrived within 2 s")
+		}
+
 		time.Sleep(5 * time.Minute)
-
-		if len(arrivals) > 0 || len(fx.Lines()) != 61 {
-			t.Errorf("%d repeated requests, and %d lines; want 0 and 61", len(arrivals), len(fx.Lines()))
+		if got := len(fx.Lines()); got != 63 {
+			t.Errorf("%d lines have arrived; want 63", got)
 		}
 	})
 }
