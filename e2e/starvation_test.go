@@ -182,6 +182,9 @@ func (d *divvy) limitCPU(cores float64) {
 	check(t, os.WriteFile(filepath.Join(group, "cgroup.procs"), fmt.Append(nil, d.cmd.Process.Pid), 0))
 }
 
+// heavyScrapeRate is the number of scrapes that are due from the nodes of startHeavyNodes in a second.
+const heavyScrapeRate = 100
+
 // startHeavyNodes starts five nodes with 1.6 million series, which they share or divide evenly. Membership costs
 // each node about 0.003 cores, which would be a tenth of its limit with a million.
 func startHeavyNodes(t *testing.T, isClustered bool) *cluster {
@@ -259,9 +262,14 @@ func countStarvedScrapes(cores float64, period time.Duration, groups ...*cluster
 func (c *cluster) findHalfLimit() (cores float64) {
 	c.wait(30 * time.Second)
 	needed, _ := c.measureUsage(10 * time.Second)
+	return correctHalfLimit(needed/2, 20*time.Second, c)
+}
 
-	share := float64(countStarvedScrapes(needed/2, 20*time.Second, c)[0]) / 2000
-	return needed / 2 * (0.5 / share)
+// correctHalfLimit tries a CPU limit on all groups, and scales it to half of the scrapes of the first.
+func correctHalfLimit(cores float64, period time.Duration, groups ...*cluster) float64 {
+	delivered := countStarvedScrapes(cores, period, groups...)[0]
+	share := float64(delivered) / (heavyScrapeRate * period.Seconds())
+	return cores * 0.5 / share
 }
 
 // checkShortage checks that the status names the shortage of CPU time, and returns all of its codes.
@@ -294,15 +302,15 @@ func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
 		}
 	})
 
-	f := func(name string, warmUp func(*cluster)) {
+	f := func(name string, period time.Duration, warmUp func(single, clustered *cluster)) {
 		t.Run(name, func(t *testing.T) {
 			single := startHeavyNodes(t, false)
 			clustered := startHeavyNodes(t, true)
-			warmUp(clustered)
+			warmUp(single, clustered)
 
-			// The rate of a node varies by a third for half a minute at a time, with its catch-ups.
-			scrapes := countStarvedScrapes(limit, 2*time.Minute, single, clustered)
-			t.Logf("with %.3f cores each, single nodes deliver %d of 12000 scrapes, and the cluster %d", limit, scrapes[0], scrapes[1])
+			scrapes := countStarvedScrapes(limit, period, single, clustered)
+			t.Logf("with %.3f cores each, single nodes deliver %d of %.0f scrapes, and the cluster %d",
+				limit, scrapes[0], heavyScrapeRate*period.Seconds(), scrapes[1])
 			if 10*scrapes[1] < 9*scrapes[0] {
 				t.Error("want at least 90 %")
 			}
@@ -312,6 +320,14 @@ func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
 		})
 	}
 
-	f("at rest", (*cluster).awaitRest)
-	f("after a change", func(c *cluster) { c.wait(20 * time.Second) })
+	// The rate of a node varies by a third for half a minute at a time, with its catch-ups.
+	f("at rest", 4*time.Minute, func(single, clustered *cluster) {
+		clustered.awaitRest()
+
+		// Beside the cluster, the single nodes deliver less with the same limit.
+		limit = correctHalfLimit(limit, time.Minute, single, clustered)
+	})
+
+	// A longer period would hide the cost of the change.
+	f("after a change", 2*time.Minute, func(_, clustered *cluster) { clustered.wait(20 * time.Second) })
 }
