@@ -183,7 +183,7 @@ func (d *divvy) limitCPU(cores float64) {
 }
 
 // heavyScrapeRate is the number of scrapes that are due from the nodes of startHeavyNodes in a second.
-const heavyScrapeRate = 100
+const heavyScrapeRate = 100 // 200 targets every 2 s
 
 // startHeavyNodes starts five nodes with 1.6 million series, which they share or divide evenly. Membership costs
 // each node about 0.003 cores, which would be a tenth of its limit with a million.

@@ -102,6 +102,7 @@ func TestStopWaitsBrieflyForTheQuarantine(t *testing.T) {
 				defer fx.close()
 				requests := fx.startQuarantinedRequest(delay)
 
+				// A request to a fast receiver is cancelled after 3 s.
 				start := time.Now()
 				fx.stop()
 				if elapsed := time.Since(start); elapsed > 4*time.Second {
