@@ -24,7 +24,7 @@ type aggregation struct {
 }
 
 // aggregateScenarios returns the scenarios for aggregation. In all but one, outputs are written as
-// often as targets are scraped, which saves the least. The warm-up ends after divvy's first write.
+// often as targets are scraped, which saves the least.
 func aggregateScenarios() []scenario {
 	single := scenario{
 		name:         "aggregate",
@@ -34,7 +34,7 @@ func aggregateScenarios() []scenario {
 		interval:     10 * time.Second,
 		testbedFlags: []string{fmt.Sprint("-replicas=", replicas)},
 		aggregation:  &aggregation{nodes: 1, isMatched: true},
-		warmup:       45 * time.Second,
+		warmup:       65 * time.Second, // outputs that still catch up with a slow start fail checkOutputs
 		measure:      30 * time.Second,
 		peer:         "vmagent",
 		limits:       limits{cpu: 0.2, memory: 1},
@@ -51,7 +51,7 @@ func aggregateScenarios() []scenario {
 	long.name = "aggregate-cluster-30s"
 	long.description = "the same with one write for three scrapes"
 	long.aggregation = &aggregation{nodes: 3, isMatched: true, interval: 30 * time.Second}
-	long.warmup = 65 * time.Second
+	long.warmup = 80 * time.Second
 	long.measure = time.Minute
 
 	unmatched := single
