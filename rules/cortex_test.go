@@ -6,15 +6,17 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 var cortex = flag.String("cortex", "", "`path` of the Cortex binary, for tests against a real ruler and Alertmanager")
@@ -25,15 +27,7 @@ func startCortex(t *testing.T) string {
 		t.Skip("runs in make long, or with -cortex PROGRAM")
 	}
 	dir := t.TempDir()
-	ports := make([]string, 2)
-	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, ports[i], _ = net.SplitHostPort(l.Addr().String())
-		_ = l.Close()
-	}
+	ports := []string{strconv.Itoa(testport.Reserve(t)), strconv.Itoa(testport.Reserve(t))}
 	text := strings.NewReplacer("DIR", dir, "HTTP", ports[0], "GRPC", ports[1]).Replace(cortexConfig)
 	file := filepath.Join(dir, "cortex.yaml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -2,7 +2,6 @@ package exporter
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // buildQuery returns the query string for the __param_ labels of a target.
@@ -92,12 +93,7 @@ func TestSNMPQueriesDevices(t *testing.T) {
 	if err := os.WriteFile(settings, []byte("rocommunity public 127.0.0.1\nrocommunity hush 127.0.0.1\nsysLocation here\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := c.LocalAddr().String()
-	c.Close()
+	address := testport.ReserveAddr(t)
 
 	e := startExporter(t, SNMP(), fmt.Sprintf(`config = "{auths: {own: {community: hush, version: 2}}}"
 		config_merge_strategy = "merge"

@@ -84,7 +84,7 @@ func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
 
 // A port that is in use is retried until it is free.
 func TestStatsdWaitsForItsPort(t *testing.T) {
-	occupied, err := net.ListenPacket("udp", "127.0.0.1:0")
+	occupied, err := net.ListenPacket("udp", testport.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}

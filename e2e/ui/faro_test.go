@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 var faroSDK = flag.String("faro", "", "`folder` with the bundles of Faro's web SDK")
@@ -61,7 +63,7 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	if *faroSDK == "" {
 		t.Skip("runs in make long")
 	}
-	address := freeAddr(t)
+	address := testport.ReserveAddr(t)
 	output := filepath.Join(t.TempDir(), "out.json")
 	mux := http.NewServeMux()
 	t.Setenv("FARO_OUTPUT", output)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // A fixture is the environment of one test: targets, a receiver, and the nodes' configuration.
@@ -61,24 +62,9 @@ func newFixture(t *testing.T, targets int) *fixture {
 	}))
 	t.Cleanup(func() { fx.fleet.CloseClientConnections(); fx.fleet.Close(); fx.sink.Close() })
 	for range 3 {
-		fx.addrs = append(fx.addrs, freeAddr(t))
+		fx.addrs = append(fx.addrs, testport.ReserveAddr(t))
 	}
 	return fx
-}
-
-var usedAddrs sync.Map
-
-// freeAddr returns an address without a listener, and never the same one twice.
-func freeAddr(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if _, used := usedAddrs.LoadOrStore(l.Addr().String(), true); used {
-		return freeAddr(t)
-	}
-	return l.Addr().String()
 }
 
 // serveTargets serves the targets at /metrics/N, and lists them at /sd. A target fails if N ends in
@@ -219,7 +205,16 @@ func (fx *fixture) launchNode(name string) {
 		close(n.done)
 	}()
 	fx.nodes[name] = n
-	fx.t.Cleanup(n.kill)
+	fx.t.Cleanup(n.stop)
+}
+
+// stop kills the node, and fails the test if the node has exited by itself. A page would only show
+// that the node is missing.
+func (n *node) stop() {
+	n.kill()
+	if state := n.cmd.ProcessState; state.Exited() {
+		n.t.Errorf("node %s has ended early with %s; its log:\n%s", n.name, state, n.readLog())
+	}
 }
 
 // Write records the node's output.

@@ -5,6 +5,7 @@ go 1.26.5
 require (
 	github.com/chromedp/cdproto v0.0.0-20250724212937-08a3db8b4327
 	github.com/chromedp/chromedp v0.14.2
+	github.com/divvy-collector/divvy v0.0.0
 )
 
 require (
@@ -15,3 +16,6 @@ require (
 	github.com/gobwas/ws v1.4.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
 )
+
+// The tests reserve their ports with internal/testkit/testport.
+replace github.com/divvy-collector/divvy => ../..

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // overviewConfig adds lines and spans to the samples of config. It takes the path of a log, the URL
@@ -73,7 +75,7 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 
 	dir := t.TempDir()
 	writeLog(t, dir, "app.log", slices.Repeat([]string{"GET /"}, 40)...)
-	otlp := freeAddr(t)
+	otlp := testport.ReserveAddr(t)
 	fx := newFixture(t, 12)
 	fx.config += fmt.Sprintf(overviewConfig, dir+"/app.log", receiver.URL, otlp)
 	fx.startNodes("a", "b", "c")

@@ -168,7 +168,10 @@ func (p *tab) waitUntil(what, condition string) {
 	if err := chromedp.Run(ctx, chromedp.Poll(condition, &holds, chromedp.WithPollingInterval(50*time.Millisecond))); err != nil {
 		waited := time.Since(began).Round(time.Second)
 		p.saveScreenshot("fault")
-		p.t.Fatalf("%s: not within %s: %s; the page shows:\n%s", what, waited, err, eval[string](p, "document.body.innerText"))
+
+		// The summary of CI quotes only the first lines of a failure.
+		text := strings.ReplaceAll(eval[string](p, "document.body.innerText"), "\n", " | ")
+		p.t.Fatalf("%s: not within %s: %s; the page shows: %s", what, waited, err, text)
 	}
 }
 

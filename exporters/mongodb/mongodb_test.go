@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"go.mongodb.org/mongo-driver/bson"
+
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // startFakeServer starts a server for MongoDB's wire protocol and returns its address. It selects a
@@ -109,12 +111,7 @@ func TestFirstScrapeIsComplete(t *testing.T) {
 }
 
 func TestUnreachableServerIsDown(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	page := scrape(t, Settings{URI: "mongodb://" + l.Addr().String() + "/?connectTimeoutMS=100&serverSelectionTimeoutMS=100"})
+	page := scrape(t, Settings{URI: "mongodb://" + testport.ReserveAddr(t) + "/?connectTimeoutMS=100&serverSelectionTimeoutMS=100"})
 	if !strings.Contains(page, `mongodb_up{cluster_role=""} 0`) {
 		t.Errorf("mongodb_up is not 0 in\n%s", page)
 	}

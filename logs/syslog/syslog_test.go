@@ -19,6 +19,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -312,7 +313,7 @@ func TestShutdownForwardsReceivedMessages(t *testing.T) {
 
 // An address in use is reported, and retried until it is free.
 func TestListensWhenTheAddressIsFree(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	taken, err := net.Listen("tcp", testport.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}

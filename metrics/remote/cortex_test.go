@@ -7,12 +7,12 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 var cortex = flag.String("cortex", "", "`path` of the Cortex binary, for tests against a real receiver")
@@ -55,15 +56,6 @@ func pollUntil(t *testing.T, what string, isDone func() bool) {
 	}
 }
 
-func findFreePort(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
-}
-
 // replaceFile replaces a file atomically, because Cortex may read it at any time.
 func replaceFile(t *testing.T, name, text string) {
 	if err := os.WriteFile(name+".new", []byte(text), 0o600); err != nil {
@@ -76,8 +68,8 @@ func replaceFile(t *testing.T, name, text string) {
 
 // startCortex runs Cortex in dir until the test ends, and returns its URL.
 func startCortex(t *testing.T, dir string) string {
-	port := findFreePort(t)
-	config := strings.NewReplacer("DIR", dir, "HTTP", port, "GRPC", findFreePort(t)).Replace(cortexConfig)
+	port := strconv.Itoa(testport.Reserve(t))
+	config := strings.NewReplacer("DIR", dir, "HTTP", port, "GRPC", strconv.Itoa(testport.Reserve(t))).Replace(cortexConfig)
 	replaceFile(t, filepath.Join(dir, "cortex.yaml"), config)
 	replaceFile(t, filepath.Join(dir, "limits.yaml"), cortexLimits)
 

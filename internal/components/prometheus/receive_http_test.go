@@ -127,7 +127,7 @@ func checkServerMetrics(t *testing.T, r *componenttest.Fixture[receiveArguments]
 
 // A port that is taken makes the component unhealthy until it is free.
 func TestReceiveHTTPWaitsForItsPort(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", testport.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 func newClient(t *testing.T, cfg Config, dial DialFunc) *Client {
@@ -209,7 +210,7 @@ func TestFallbackClosesPlainConnections(t *testing.T) {
 }
 
 func TestPlainErrorsMatchNetHTTP(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	lis, err := net.Listen("tcp", testport.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}
