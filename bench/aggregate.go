@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 const (
@@ -122,8 +124,8 @@ func (p plan) measureAggregation(ctx context.Context, s scenario, c collector) (
 	}
 
 	start := findMidInterval(time.Now().Add(p.warmupTime(s, c)), s.writeInterval())
-	if err := sleep(ctx, time.Until(start)); err != nil {
-		return m, err
+	if !backoff.Sleep(ctx, time.Until(start)) {
+		return m, ctx.Err()
 	}
 	before, err := p.takeSnapshot(generator, nodes...)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/logfarm"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A workload describes the log lines of a scenario and how divvy processes them. The peer always
@@ -139,7 +140,7 @@ func startFarm(s scenario, agent collector) (*exec.Cmd, error) {
 		if _, err := fetchFarmReport(); err == nil {
 			return cmd, nil
 		}
-		sleep(context.Background(), 20*time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 	stopProcess(cmd)
 	return nil, fmt.Errorf("start the load generator: %s does not respond", testbedAddr)
@@ -196,8 +197,8 @@ func (p plan) measureLogs(ctx context.Context, s scenario, c collector) (m measu
 		return m, err
 	}
 	defer stopProcess(agent)
-	if err := sleep(ctx, p.warmupTime(s, c)); err != nil {
-		return m, err
+	if !backoff.Sleep(ctx, p.warmupTime(s, c)) {
+		return m, ctx.Err()
 	}
 	if s.latency > 0 {
 		return p.measureCatchUp(ctx, s, agent)
@@ -257,8 +258,8 @@ func drainAndStop(ctx context.Context, agent *exec.Cmd, drops bool) (r logfarm.R
 		if r, err = fetchFarmReport(); err != nil || missingLines(r, drops) == 0 {
 			break
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
-			return r, err
+		if !backoff.Sleep(ctx, 200*time.Millisecond) {
+			return r, ctx.Err()
 		}
 	}
 	stopProcess(agent)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/bench/internal/incident"
 	"github.com/divvy-collector/divvy/bench/logfarm"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
@@ -78,8 +79,8 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 		return m, err
 	}
 	defer stopProcess(agent)
-	if err := sleep(ctx, p.warmupTime(s, c)); err != nil {
-		return m, err
+	if !backoff.Sleep(ctx, p.warmupTime(s, c)) {
+		return m, ctx.Err()
 	}
 	if s.latency > 0 {
 		return p.measureCatchUp(ctx, s, agent)

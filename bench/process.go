@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -46,7 +45,7 @@ func (p plan) startTestbed(s scenario) (*exec.Cmd, error) {
 			resp.Body.Close()
 			return cmd, nil
 		}
-		sleep(context.Background(), 20*time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 	stopProcess(cmd)
 	return nil, fmt.Errorf("start the testbed: %s does not respond", testbedAddr)
@@ -131,15 +130,5 @@ func stopProcess(cmd *exec.Cmd) {
 	case <-time.After(20 * time.Second):
 		cmd.Process.Kill()
 		<-done
-	}
-}
-
-// sleep waits for d, or returns why it was interrupted.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

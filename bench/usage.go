@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // usageSamples holds one sample per second of a process: sizes in MiB under their names in
@@ -25,8 +27,8 @@ func (p plan) sampleUsage(ctx context.Context, seconds int, event func(second in
 			return nil, err
 		}
 		end = end.Add(time.Second)
-		if err := sleep(ctx, time.Until(end)); err != nil {
-			return nil, err
+		if !backoff.Sleep(ctx, time.Until(end)) {
+			return nil, ctx.Err()
 		}
 
 		sum := map[string]float64{}

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
@@ -167,7 +168,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 			n.pid.Store(int64(n.process.Process.Pid))
 			return nil
 		}
-		if sleep(ctx, 500*time.Millisecond) != nil {
+		if !backoff.Sleep(ctx, 500*time.Millisecond) {
 			return fmt.Errorf("wait for node %s: %w", n.addr, err)
 		}
 	}

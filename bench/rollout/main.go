@@ -80,11 +80,14 @@ func (o options) runCluster(ctx context.Context, sizeText string) error {
 	if err := c.startAll(ctx); err != nil {
 		return err
 	}
-	if err := sleep(ctx, o.settle); err != nil {
-		return err
+	if !backoff.Sleep(ctx, o.settle) {
+		return ctx.Err()
 	}
 
-	wait := func(ctx context.Context) error { return sleep(ctx, o.window) }
+	wait := func(ctx context.Context) error {
+		backoff.Sleep(ctx, o.window)
+		return ctx.Err()
+	}
 	if err := c.reportPhase(ctx, "steady", bed.Fleet, wait); err != nil {
 		return err
 	}
@@ -102,8 +105,8 @@ func (c *cluster) reportPhase(ctx context.Context, name string, targets *testbed
 	}
 
 	// The last slots must end before they can be judged.
-	if err := sleep(ctx, scrapeInterval); err != nil {
-		return err
+	if !backoff.Sleep(ctx, scrapeInterval) {
+		return ctx.Err()
 	}
 	for n := range len(c.nodes) * targetsPerNode {
 		if len(targets.Scrapes(n)) == 0 {
@@ -113,9 +116,4 @@ func (c *cluster) reportPhase(ctx context.Context, name string, targets *testbed
 
 	p.printRow(name, len(c.nodes), testbed.CheckSlots(targets, scrapeInterval, time.Now()))
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	backoff.Sleep(ctx, d)
-	return ctx.Err()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
@@ -44,7 +45,7 @@ func (c *cluster) measurePhase(ctx context.Context, run func(context.Context) er
 	sampling, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for i := 0; sleep(sampling, sampleInterval/sampledNodes) == nil; i++ {
+		for i := 0; backoff.Sleep(sampling, sampleInterval/sampledNodes); i++ {
 			p.sampleMemory(c.nodes[i%sampledNodes*len(c.nodes)/sampledNodes])
 		}
 	})

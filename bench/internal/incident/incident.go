@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
@@ -143,8 +144,8 @@ func (b *Bed) Close() error {
 
 // Run plays the incident for a collector that has just started.
 func (b *Bed) Run(ctx context.Context) (r Result, err error) {
-	if err := sleep(ctx, b.cfg.Warmup); err != nil {
-		return r, err
+	if !backoff.Sleep(ctx, b.cfg.Warmup) {
+		return r, ctx.Err()
 	}
 
 	b.proxy.requests.Store(0)
@@ -210,8 +211,8 @@ func (b *Bed) measureIncident(ctx context.Context, usualRate float64) (r Result,
 
 	// Without latency, a collector can deliver samples that are late but not lost.
 	b.proxy.isDraining.Store(true)
-	if err := sleep(ctx, drainTime); err != nil {
-		return r, err
+	if !backoff.Sleep(ctx, drainTime) {
+		return r, ctx.Err()
 	}
 
 	stored, err := b.receiver.countSamples(ctx, healthy)
@@ -232,8 +233,8 @@ func (b *Bed) watchAge(ctx context.Context, d time.Duration) (age time.Duration,
 		age = max(age, now.Sub(oldest))
 		b.slowestQuery = max(b.slowestQuery, time.Since(now))
 
-		if err := sleep(ctx, pollInterval-time.Since(now)); err != nil {
-			return 0, err
+		if !backoff.Sleep(ctx, pollInterval-time.Since(now)) {
+			return 0, ctx.Err()
 		}
 	}
 	return age, nil
@@ -244,13 +245,4 @@ type period struct{ from, to time.Time }
 
 func (p period) contains(unixMilli int64) bool {
 	return p.from.UnixMilli() <= unixMilli && unixMilli < p.to.UnixMilli()
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

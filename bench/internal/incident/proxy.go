@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A proxy delays and counts a collector's requests. It passes responses on unchanged.
@@ -53,15 +55,15 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // beyond maxBackoff does count against the collector.
 func (p *proxy) playOutage(ctx context.Context, d time.Duration) (end time.Time, err error) {
 	p.isDown.Store(true)
-	err = sleep(ctx, d)
+	backoff.Sleep(ctx, d)
 	before := p.requests.Load()
 	p.isDown.Store(false)
 
 	deadline := time.Now().Add(maxBackoff)
-	for err == nil && p.requests.Load() == before && time.Now().Before(deadline) {
-		err = sleep(ctx, 10*time.Millisecond)
+	for ctx.Err() == nil && p.requests.Load() == before && time.Now().Before(deadline) {
+		backoff.Sleep(ctx, 10*time.Millisecond)
 	}
-	return time.Now(), err
+	return time.Now(), ctx.Err()
 }
 
 func (p *proxy) recordRejection(resp *http.Response) error {

@@ -19,6 +19,8 @@ import (
 	"github.com/golang/snappy"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/prompb"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A Receiver is a program that stores samples.
@@ -144,7 +146,7 @@ func (p *process) waitUntilReady(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}
