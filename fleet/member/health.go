@@ -137,7 +137,7 @@ func (s *clusterState) listFaults() []error {
 	if skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
 	}
-	if s.joinError != "" {
+	if s.isMissingPeersLocked(now) {
 		errs = append(errs, condition.Errorf(condition.PeersMissing, "peers were expected and none was found: %s", s.joinError))
 	}
 	if since, below := s.view.Load().Below(now); below {

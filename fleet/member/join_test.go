@@ -9,6 +9,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
 // startOtherServer runs a server that is not a node in the bubble's network.
@@ -69,4 +72,38 @@ func TestHealthExplainsAFailedJoin(t *testing.T) {
 	f("another secret", "another secret than this cluster's", secret("0123456789abcdef"), secret("0123456789abcdeF"))
 	f("no secret", "this cluster has a secret", secret("0123456789abcdef"), func(*Config) {})
 	f("a secret too many", "this node has none", nil, secret("0123456789abcdef"))
+}
+
+// The warning ends as soon as a peer joins this node, not at this node's next search.
+func TestPeerThatArrivesLaterEndsTheWarning(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		registry := prometheus.NewRegistry()
+		first := b.start("node-0", func(c *Config) {
+			c.Registry = registry
+			c.Peers = func(context.Context) ([]string, error) { return []string{hostOf("node-1") + ":80"}, nil }
+		})
+
+		f := func(want int) {
+			t.Helper()
+			synctest.Wait()
+			if err := first.Health(); (err != nil) != (want == 1) {
+				t.Errorf("the health is %v; want %d problems", err, want)
+			}
+
+			const name = "divvy_cluster_peers_missing"
+			page := fmt.Sprintf("# HELP %[1]s 1 if peers were expected and none was found.\n"+
+				"# TYPE %[1]s gauge\n%[1]s{cluster_name=\"test\"} %d\n", name, want)
+			if err := testutil.GatherAndCompare(registry, strings.NewReader(page), name); err != nil {
+				t.Error(err)
+			}
+		}
+
+		// The searches are far apart by then, so that node-1 arrives between two of them.
+		time.Sleep(4 * maxBackoff)
+		f(1)
+
+		b.start("node-1", nil)
+		time.Sleep(100 * time.Millisecond)
+		f(0)
+	})
 }

@@ -187,7 +187,7 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	for peer, skew := range listReportedSkews(s.roster, now) {
 		gauge(m.skew, skew.Seconds(), sanitizeLabel(peer))
 	}
-	gauge(m.expected, boolToFloat(s.joinError != ""))
+	gauge(m.expected, boolToFloat(s.isMissingPeersLocked(now)))
 }
 
 func boolToFloat(b bool) float64 {

@@ -276,7 +276,17 @@ func (s *clusterState) isLarge() bool {
 func (s *clusterState) hasPeers() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.roster.Living(time.Now().Round(0))) > 0 || s.hasForeignLocked()
+	return s.hasPeersLocked(time.Now().Round(0))
+}
+
+func (s *clusterState) hasPeersLocked(now time.Time) bool {
+	return len(s.roster.Living(now)) > 0 || s.hasForeignLocked()
+}
+
+// isMissingPeersLocked reports whether the last search for peers has failed, and no peer has joined
+// this node since. The caller must hold mu.
+func (s *clusterState) isMissingPeersLocked(now time.Time) bool {
+	return s.joinError != "" && !s.hasPeersLocked(now)
 }
 
 // needsCluster reports whether this node is still starting and has found no participant.
