@@ -2,7 +2,6 @@ package report
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -25,7 +24,7 @@ type Volume struct {
 func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	b, err := volume.NewBuilder(q)
 	if err != nil {
-		return Volume{}, fmt.Errorf("read the selector: %w", err)
+		return Volume{}, err
 	}
 
 	// A peer of an older version would respond to a metric name with an empty report.

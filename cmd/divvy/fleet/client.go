@@ -203,14 +203,15 @@ func (c *apiClient) newHTTPClient() (*http.Client, error) {
 type statusError struct {
 	status int
 	text   string // first line of the body
+	isTap  bool   // the request was for a tap
 }
 
 func (e *statusError) Error() string {
 	if e.text == "" {
 		return "the server returned " + statusText(e.status)
 	}
-	if text := strings.TrimPrefix(e.text, "read the selector: "); strings.HasPrefix(text, "selector ") {
-		return text
+	if e.status == http.StatusBadRequest {
+		return e.text // it names the invalid argument
 	}
 	return fmt.Sprintf("the server returned %s: %s", statusText(e.status), e.text)
 }
@@ -243,7 +244,7 @@ func sendRequest(ctx context.Context, client *http.Client, base *url.URL, q apiR
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-	return nil, &statusError{resp.StatusCode, text}
+	return nil, &statusError{status: resp.StatusCode, text: text, isTap: q.path == "tap"}
 }
 
 // readResponse decodes a response into v.
@@ -307,8 +308,8 @@ func (c *apiClient) suggestRemedy(err error) string {
 // suggestRemedy returns advice for the status, or "".
 func (e *statusError) suggestRemedy() string {
 	switch {
-	case strings.HasPrefix(e.text, "live debugging is off"):
-		return ""
+	case e.isTap && e.status == http.StatusForbidden:
+		return "" // live debugging is off, and the text says how to enable it
 	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
 		return "give --username and --password-file, or --bearer-token-file"
 	case e.status == http.StatusNotFound:

@@ -55,6 +55,18 @@ func TestCertificateIsVerifiedAndTokenSent(t *testing.T) {
 	checkOutput(t, 0, "no targets are shared", addr, "--tls-insecure-skip-verify", "--bearer-token-file", token)
 }
 
+// A node rejects a tap with 403 while live debugging is off. Credentials would not help.
+func TestForbiddenTapSuggestsNoCredentials(t *testing.T) {
+	node := httptest.NewServer(statusHandler)
+	defer node.Close()
+
+	var out bytes.Buffer
+	execute(t, &out, node.URL, []string{"fleet", "tap", "loki.process.app"})
+	if !strings.HasSuffix(out.String(), "403 Forbidden: no\n") {
+		t.Errorf("got %q; want the node's reason and no remedy", out.String())
+	}
+}
+
 func TestRequestTimesOut(t *testing.T) {
 	done := make(chan struct{})
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-done }))

@@ -139,7 +139,7 @@ func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 
 	matchers, err := r.parseSelector(h.hasNames(r.Component))
 	if err != nil {
-		return nil, fmt.Errorf("read the selector: %w", err)
+		return nil, err
 	}
 	if len(h.open) >= maxSubscriptions {
 		return nil, errors.New("too many taps are open; close one")
