@@ -109,7 +109,7 @@ func scoreRelevance(s Section, terms []term, phrase string) (score float64, best
 	// A literal match is usually a quoted error message, which one page explains and others only show.
 	if strings.Contains(folded, phrase) {
 		score *= 2
-		if s.Page == "errors" {
+		if s.Page == errorsPage {
 			score *= 2
 		}
 	}

@@ -23,6 +23,9 @@ const stopWords = "a an and are be can do does doesn't for from how i in is it m
 // upgradeNotesPage describes earlier versions, in the same words as the symptoms of the current one.
 const upgradeNotesPage = "upgrade-notes"
 
+// errorsPage lists error messages with their causes.
+const errorsPage = "errors"
+
 // A Result is a section that matches a query.
 type Result struct {
 	Section
@@ -55,13 +58,14 @@ func (s Section) Label() string {
 //
 // One or two words are keywords, and select the sections that contain them all. The page that they name
 // ranks first, then whole words above parts of words, and headings above page titles above text.
-// For a longer query, or keywords that no current section has, any word suffices and rare words count most.
+// For a longer query, an error message, or keywords that no current section has, any word suffices and
+// rare words count most.
 //
 // Equal results keep their order. The upgrade notes of a version rank last, unless they have all words
 // and one of these is "upgrade" or in their heading.
 func Search(sections []Section, query string, limit int) (results []Result, total int) {
 	words := splitQuery(query)
-	if len(words) <= maxKeywords {
+	if len(words) <= maxKeywords && !quotesError(sections, query) {
 		results = matchKeywords(sections, words)
 	}
 
@@ -91,6 +95,18 @@ func Search(sections []Section, query string, limit int) (results []Result, tota
 	return results, total
 }
 
+// quotesError reports whether query is a message from the table of errors. Without its stop words,
+// "is not a number" would pass for two keywords.
+func quotesError(sections []Section, query string) bool {
+	phrase := foldPhrase(query)
+	hasPhrase := func(s Section) bool { return s.Page == errorsPage && strings.Contains(foldCase(s.text), phrase) }
+
+	return len(strings.Fields(phrase)) > maxKeywords && slices.ContainsFunc(sections, hasPhrase)
+}
+
+// foldPhrase returns query in the form in which a section would contain it literally.
+func foldPhrase(query string) string { return foldCase(strings.Trim(query, ` "?`)) }
+
 // matchKeywords returns the sections that contain all words.
 func matchKeywords(sections []Section, words []string) []Result {
 	var results []Result
@@ -106,7 +122,7 @@ func matchKeywords(sections []Section, words []string) []Result {
 func matchQuestion(sections []Section, query string) []Result {
 	words := splitQuery(query)
 	terms := weighStems(sections, listStems(words))
-	phrase := foldCase(strings.Trim(query, ` "?`))
+	phrase := foldPhrase(query)
 
 	var results []Result
 	for _, section := range sections {

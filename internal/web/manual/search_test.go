@@ -1,6 +1,8 @@
 package manual
 
 import (
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -303,4 +305,34 @@ func TestUpstreamNamesFindTheirExporterFirst(t *testing.T) {
 	f("squid-exporter", "squid")
 	f("statsd_exporter", "statsd")
 	f("node_exporter", "unix")
+}
+
+// Each message of several words in the table of errors finds that page first, although most of its
+// words may be stop words.
+func TestQuotedMessagesFindTheTableOfErrors(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/errors.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	sections := Embedded().ListSections()
+	firstCells := regexp.MustCompile("(?m)^\\| `[^|]*").FindAllString(string(page), -1)
+	messages := regexp.MustCompile("`[^`]+`").FindAllString(strings.Join(firstCells, "\n"), -1)
+	if len(messages) == 0 {
+		t.Fatal("the table has no messages")
+	}
+
+	for _, message := range messages {
+		query := strings.Trim(message, "`")
+		if len(strings.Fields(query)) <= maxKeywords {
+			continue
+		}
+
+		results, _ := Search(sections, query, 1)
+		if len(results) == 0 {
+			t.Errorf("%q finds nothing", query)
+		} else if results[0].Page != "errors" {
+			t.Errorf("%q finds %s first", query, results[0].URL())
+		}
+	}
 }
