@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
@@ -135,7 +136,7 @@ type quorumView struct{ Tone, Description string }
 
 // newQuorumView returns the view of q. It is empty if no quorum is required.
 func newQuorumView(q report.Quorum, now time.Time) quorumView {
-	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, verbForm(q.Serving, "serves", "serve"))
+	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, words.Verb(q.Serving, "serves", "serve"))
 	switch {
 	case q.Needed <= 1:
 		return quorumView{}
@@ -204,7 +205,7 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 	}
 	if len(c.Disagree) > 0 {
 		text := joinNames(c.Disagree) +
-			verbForm(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
+			words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
 		if !c.Since.IsZero() {
 			text += " since " + human.Clock(now, c.Since)
 		}
@@ -232,7 +233,7 @@ func driftViews(f report.Fleet) []driftView {
 	var views []driftView
 	for _, d := range f.Drift {
 		text := fmt.Sprintf("%s %s another configuration than %s since %s.",
-			joinNames(d.Nodes), verbForm(len(d.Nodes), "runs", "run"),
+			joinNames(d.Nodes), words.Verb(len(d.Nodes), "runs", "run"),
 			cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))
 		views = append(views, driftView{d, text})
 	}
@@ -252,14 +253,6 @@ func joinNames(names []string) string {
 	default:
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	}
-}
-
-// verbForm returns the form of a verb that fits n subjects.
-func verbForm(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
 }
 
 // describeSameConfig returns a notice if all responding nodes run the same configuration, and

@@ -42,6 +42,19 @@ func HasCounterSuffix(name string) bool {
 	return slices.ContainsFunc(counterSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
+// PartSuffixes end the names of the parts of a classic histogram or summary.
+var PartSuffixes = []string{"_bucket", "_sum", "_count"}
+
+// TrimHistogramSuffix returns the name of a classic histogram or summary for the name of one of its parts.
+func TrimHistogramSuffix(name string) string {
+	for _, suffix := range PartSuffixes {
+		if family, ok := strings.CutSuffix(name, suffix); ok {
+			return family
+		}
+	}
+	return name
+}
+
 // IsScrapeReport reports whether a metric describes a scrape, as up does. No rule takes it.
 func IsScrapeReport(name string) bool {
 	return name == "up" || strings.HasPrefix(name, "scrape_")

@@ -24,9 +24,6 @@ type FamilyCount struct {
 	IsGauge bool `json:"isGauge,omitempty"` // see Snapshot.Gauges
 }
 
-// partSuffixes end the names of the parts of a classic histogram or summary.
-var partSuffixes = []string{"_bucket", "_sum", "_count"}
-
 // A familyKey identifies a family. The metric x, such as a summary's quantiles, is not a part of
 // the family of x_sum.
 type familyKey struct {
@@ -35,12 +32,8 @@ type familyKey struct {
 }
 
 func findFamily(name string) familyKey {
-	for _, suffix := range partSuffixes {
-		if stem, ok := strings.CutSuffix(name, suffix); ok {
-			return familyKey{stem, true}
-		}
-	}
-	return familyKey{stem: name}
+	stem := aggregation.TrimHistogramSuffix(name)
+	return familyKey{stem: stem, isParts: stem != name}
 }
 
 // SplitSelector separates the matchers that select families from those that select their series. A

@@ -90,7 +90,7 @@ func newFamily(names []string, ofSeries selector.Selector) Family {
 	if len(names) > 1 {
 		f.Metric = findFamily(names[0]).stem
 		name = labels.MustNewMatcher(labels.MatchRegexp, model.MetricNameLabel,
-			regexp.QuoteMeta(f.Metric)+"("+strings.Join(partSuffixes, "|")+")")
+			regexp.QuoteMeta(f.Metric)+"("+strings.Join(aggregation.PartSuffixes, "|")+")")
 	}
 
 	f.Match = slices.Concat(selector.Selector{name}, ofSeries).String()

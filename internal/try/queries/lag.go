@@ -59,7 +59,7 @@ func findLag(rules []*Aggregation, u use, name string) lag {
 	family := s.String()
 	if name != "" {
 		s = narrowTo(s, newMetric(name))
-		family = trimHistogramSuffix(name)
+		family = aggregation.TrimHistogramSuffix(name)
 	}
 
 	var lags []lag
@@ -85,15 +85,6 @@ func findLag(rules []*Aggregation, u use, name string) lag {
 		found.part = family + " " + strings.Join(parts, " ")
 	}
 	return found
-}
-
-func trimHistogramSuffix(name string) string {
-	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
-		if family, ok := strings.CutSuffix(name, suffix); ok {
-			return family
-		}
-	}
-	return name
 }
 
 func (a Aggregation) mayTake(name string, s selector.Selector) bool {

@@ -3,7 +3,6 @@ package wire
 import (
 	"encoding/binary"
 	"math"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/model"
@@ -109,17 +108,8 @@ func (id *Identity) addLabel(rule *aggregation.Rule, l labels.Label) {
 	switch l.Name {
 	case model.BucketLabel:
 	case model.MetricNameLabel:
-		id.family = appendLabel(id.family, l.Name, trimHistogramSuffix(l.Value))
+		id.family = appendLabel(id.family, l.Name, aggregation.TrimHistogramSuffix(l.Value))
 	default:
 		id.family = appendLabel(id.family, l.Name, l.Value)
 	}
-}
-
-func trimHistogramSuffix(name string) string {
-	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
-		if family, ok := strings.CutSuffix(name, suffix); ok {
-			return family
-		}
-	}
-	return name
 }
