@@ -89,16 +89,16 @@ func (s state) formatLine() string {
 func (s state) formatSummary() string {
 	slots := s.served + s.planned.missed + s.crashed.missed
 	text := fmt.Sprintf("%s slots of %d targets in %s: %d missed, %d doubled. %s scrapes: %s delivered, %s late, %s lost.",
-		groupDigits(slots), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
-		groupDigits(s.scraped), groupDigits(s.delivered), groupDigits(s.late), groupDigits(s.lost))
+		human.Count(slots), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
+		human.Count(s.scraped), human.Count(s.delivered), human.Count(s.late), human.Count(s.lost))
 	text += "\n" + s.lines.String() + "."
 
 	if s.killed > 0 || s.crashed != (slotErrors{}) {
 		text += fmt.Sprintf("\nBecause of killed nodes: %d slots missed, %d doubled, %s scrapes not delivered.",
-			s.crashed.missed, s.crashed.doubled, groupDigits(s.killed))
+			s.crashed.missed, s.crashed.doubled, human.Count(s.killed))
 	}
 	if s.lines.gone > 0 {
-		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", groupDigits(s.lines.gone))
+		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", human.Count(s.lines.gone))
 	}
 	if len(s.stalls) > 0 {
 		text += fmt.Sprintf("\nThis machine stalled for %.1fs, because it was overloaded or suspended. "+
@@ -117,7 +117,7 @@ func (s state) sumStalls() (total time.Duration) {
 // String returns the numbers of written, lost and duplicated lines.
 func (c lineCount) String() string {
 	return fmt.Sprintf("%s lines written, %s lost, %s doubled",
-		groupDigits(c.written), groupDigits(c.lost), groupDigits(c.doubled))
+		human.Count(c.written), human.Count(c.lost), human.Count(c.doubled))
 }
 
 // checkGuarantees returns an error for each delivery or scheduling guarantee that was violated.
@@ -202,7 +202,7 @@ func (s state) nodeLines() []string {
 		if n.responds {
 			memory := human.Bytes(int64(cmp.Or(n.anonymous, n.rss)))
 			line += fmt.Sprintf("%8d %9s %9s %8s %2.0f %%  ",
-				n.targets, groupDigits(int64(n.samples)), groupDigits(n.backlog), memory, 100*n.cpu)
+				n.targets, human.Count(int64(n.samples)), human.Count(n.backlog), memory, 100*n.cpu)
 		} else {
 			line += fmt.Sprintf("%8s %9s %9s %8s %4s  ", "-", "-", "-", "-", "-")
 		}
@@ -239,21 +239,21 @@ func (s state) slotLines() []string {
 			text += " WITHOUT A KILL"
 		}
 		if afterKill > 0 {
-			text += fmt.Sprintf("; %s more before a kill was detected", groupDigits(afterKill))
+			text += fmt.Sprintf("; %s more before a kill was detected", human.Count(afterKill))
 		}
 		return text
 	}
 
 	missed := "not scraped"
 	if s.missedInStall > 0 {
-		missed = fmt.Sprintf("%s of them because this machine stalled", groupDigits(s.missedInStall))
+		missed = fmt.Sprintf("%s of them because this machine stalled", human.Count(s.missedInStall))
 	}
 
 	return []string{
-		fmt.Sprintf("  slots    served  %9s   scraped by one node", groupDigits(s.served)),
-		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed),
+		fmt.Sprintf("  slots    served  %9s   scraped by one node", human.Count(s.served)),
+		fmt.Sprintf("           missed  %9s   %s", human.Count(s.planned.missed),
 			describe(s.planned.missed-s.missedInStall, s.crashed.missed, missed)),
-		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled),
+		fmt.Sprintf("           doubled %9s   %s", human.Count(s.planned.doubled),
 			describe(s.planned.doubled, s.crashed.doubled, "scraped twice")),
 		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.maxGap.Seconds()),
 	}
@@ -267,13 +267,13 @@ func (s state) scrapeLines() []string {
 	}
 
 	return []string{
-		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", groupDigits(s.scraped)),
+		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", human.Count(s.scraped)),
 		fmt.Sprintf("           arrived %9s   half of them within %s; now %s samples/s",
-			groupDigits(s.delivered), s.lag, groupDigits(int64(s.rate))),
-		fmt.Sprintf("           waiting %9s   %s", groupDigits(s.waiting), s.describeWaiting()),
-		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", groupDigits(s.late), lateAfter),
-		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", groupDigits(s.killed)),
-		fmt.Sprintf("           lost    %9s   %s", groupDigits(s.lost), lost),
+			human.Count(s.delivered), s.lag, human.Count(int64(s.rate))),
+		fmt.Sprintf("           waiting %9s   %s", human.Count(s.waiting), s.describeWaiting()),
+		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", human.Count(s.late), lateAfter),
+		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", human.Count(s.killed)),
+		fmt.Sprintf("           lost    %9s   %s", human.Count(s.lost), lost),
 	}
 }
 
@@ -281,10 +281,10 @@ func (s state) scrapeLines() []string {
 func (s state) logLine() string {
 	text := "  logs     " + s.lines.String()
 	if n := s.lines.waiting; n > 0 {
-		text += fmt.Sprintf("; %s on their way", groupDigits(n))
+		text += fmt.Sprintf("; %s on their way", human.Count(n))
 	}
 	if n := s.lines.gone; n > 0 {
-		text += fmt.Sprintf("; %s wait for nodes that have ended", groupDigits(n))
+		text += fmt.Sprintf("; %s wait for nodes that have ended", human.Count(n))
 	}
 	return text
 }
@@ -329,16 +329,3 @@ func drawBar(part, whole int64) string {
 
 // megabytes returns bytes in MB of a million bytes.
 func megabytes(bytes uint64) float64 { return float64(bytes) / 1e6 }
-
-// groupDigits returns n with commas between groups of three digits.
-func groupDigits(n int64) string {
-	digits := fmt.Sprint(n)
-	var out []byte
-	for i, c := range []byte(digits) {
-		if left := len(digits) - i; i > 0 && left%3 == 0 && digits[i-1] != '-' {
-			out = append(out, ',')
-		}
-		out = append(out, c)
-	}
-	return string(out)
-}
