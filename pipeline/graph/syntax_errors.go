@@ -99,7 +99,8 @@ func (t tokenizedSource) findFirstError(ds diag.Diagnostics) syntaxError {
 	d := slices.MinFunc(ds, func(a, b diag.Diagnostic) int { return cmp.Compare(a.StartPos.Offset, b.StartPos.Offset) })
 	if s, found := t.findUnmatchedBracket(); found {
 		isCause := s.from <= d.StartPos.Offset || strings.HasSuffix(d.Message, "got EOF")
-		if isCause {
+		isClosedInString := d.Message == "string literal not terminated" // which runs to the end of its line
+		if isCause && !isClosedInString {
 			return s
 		}
 	}

@@ -26,6 +26,8 @@ func TestSyntaxErrorsSuggestFix(t *testing.T) {
 	f("a {\n\tb = [{c-d = 1}]\n}", `2:9-9 a name with a dash must be in quotes; write for example "my-name" = …`)
 	// Unterminated strings and comments, and backslashes.
 	f("a {\n\tb = \"x\n\tc = 1\n}", `2:6-6 the string is not terminated on this line; write " after it`)
+	f(`a { b = "x }`, `1:9-9 the string is not terminated on this line; write " after it`)
+	f("a {\n\tb = [{c = \"x}]\n}", `2:12-12 the string is not terminated on this line; write " after it`)
 	f("a {\n\tb = `x\n}", "2:6-6 the string is not terminated; write a backtick after it")
 	f("a {\n\tb = 1 /* x\n}", "2:8-9 the comment is not terminated; write */ after it")
 	f(`a { b = "x\d+" }`, "1:11-12 \\d is not a valid escape sequence; write \\\\d, or put the whole text between backticks: `x\\d+`")
