@@ -211,7 +211,7 @@ func (e *statusError) Error() string {
 		return "the server returned " + statusText(e.status)
 	}
 	if e.status == http.StatusBadRequest {
-		return e.text // it names the invalid argument
+		return strings.TrimSuffix(e.text, ".") // it names the invalid argument
 	}
 	return fmt.Sprintf("the server returned %s: %s", statusText(e.status), e.text)
 }

@@ -34,7 +34,7 @@ func newTargets(s *session) *cobra.Command {
 		Example: "  divvy fleet targets -l job=api --health down\n" +
 			"  divvy fleet targets --sort -duration --limit 10\n" +
 			"  divvy fleet targets --owner node3 --limit 0 --json | jq -r '.targets[].url'",
-		Args: requireArgs(0, "no arguments, but labels with -l"),
+		Args: requireArgs(0, "no arguments (select labels with -l)"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkQuery(q); err != nil {
 				return err

@@ -54,7 +54,7 @@ func newVolume(s *session) *cobra.Command {
 
 	fs := cmd.Flags()
 	fs.StringVar(&o.By, "by", "", "group by this `label`, or by metric, target or service")
-	fs.StringVar(&o.Component, "component", "", "`ID` of the component that sends the data")
+	fs.StringVar(&o.Component, "component", "", "`ID` of the writer or exporter that sends the data")
 	fs.IntVar(&o.Limit, "limit", 10, "`number` of rows in each table")
 	fs.BoolVar(&o.withRules, "rules", false, "propose rules that reduce the data; with --by, print the rule that drops each row")
 	fs.StringVar(&o.outputPath, "output", "",
