@@ -98,7 +98,12 @@ func scoreRelevance(s Section, terms []term, phrase string) (score float64, best
 	// A table row answers a question by itself, however long its table is.
 	bestWeight := -1.0
 	for line := range strings.Lines(s.text) {
-		if weight := sumWeights(line, terms); weight > bestWeight {
+		weight := sumWeights(line, terms)
+		if strings.Contains(foldCase(line), phrase) {
+			weight *= 2
+		}
+
+		if weight > bestWeight {
 			bestLine, bestWeight = line, weight
 		}
 	}

@@ -333,6 +333,8 @@ func TestQuotedMessagesFindTheTableOfErrors(t *testing.T) {
 			t.Errorf("%q finds nothing", query)
 		} else if results[0].Page != "errors" {
 			t.Errorf("%q finds %s first", query, results[0].URL())
+		} else if !strings.Contains(results[0].line, query) {
+			t.Errorf("%q shows the row %q", query, results[0].line)
 		}
 	}
 }
