@@ -46,7 +46,7 @@ func requireArgs(n int, want string) cobra.PositionalArgs {
 		if len(args) == n {
 			return nil
 		}
-		return exitFailed(fmt.Errorf("%s takes %s, got %d arguments; see %s --help",
-			cmd.CommandPath(), want, len(args), cmd.CommandPath()))
+		return exitFailed(fmt.Errorf("%s takes %s, got %s; see %s --help",
+			cmd.CommandPath(), want, formatCount(len(args), "argument"), cmd.CommandPath()))
 	}
 }

@@ -26,7 +26,7 @@ func newLogs(s *session) *cobra.Command {
 		Example: "  divvy fleet logs\n" +
 			"  divvy fleet logs -q shop/cart\n" +
 			"  divvy fleet logs --state failing --limit 0 --json | jq -r '.sources[].name'",
-		Args: requireArgs(0, "no arguments, but a part of a name with -q"),
+		Args: requireArgs(0, "no arguments (select names with -q)"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case q.State != "" && !slices.Contains(status.SourceStates[:], q.State):
