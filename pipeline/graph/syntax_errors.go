@@ -99,8 +99,7 @@ func (t tokenizedSource) findFirstError(ds diag.Diagnostics) syntaxError {
 	d := slices.MinFunc(ds, func(a, b diag.Diagnostic) int { return cmp.Compare(a.StartPos.Offset, b.StartPos.Offset) })
 	if s, found := t.findUnmatchedBracket(); found {
 		isCause := s.from <= d.StartPos.Offset || strings.HasSuffix(d.Message, "got EOF")
-		isClosedInString := d.Message == "string literal not terminated" // which runs to the end of its line
-		if isCause && !isClosedInString {
+		if isCause && !t.endsInString(d.StartPos.Offset) {
 			return s
 		}
 	}
@@ -133,6 +132,8 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 		} else if what := text.DescribeLookAlike(r); what != "" {
 			s.message = "this is " + what
 		}
+	case t.endsInString(at):
+		s.message = "a quote is missing on this line"
 	case t.findQuantity(at) != "":
 		number := t.findQuantity(at)
 		s.from = at - strings.Index(number, string(t.source[at]))
@@ -160,6 +161,18 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	}
 	return s
 }
+
+// endsInString reports whether the line of an offset has an unterminated string, which hides the
+// brackets after it.
+func (t tokenizedSource) endsInString(at int) bool {
+	from, to := t.lineRange(at)
+	return slices.ContainsFunc(t.tokens, func(w lexeme) bool {
+		isOnLine := from <= w.offset && w.offset < to
+		return isOnLine && w.tok == token.STRING && !closedStringPattern.MatchString(w.lit)
+	})
+}
+
+var closedStringPattern = regexp.MustCompile("^`|" + `^"([^"\\]|\\.)*"`)
 
 // previousToken returns the token before token i, skipping line terminators.
 func (t tokenizedSource) previousToken(i int) lexeme {
