@@ -3,6 +3,7 @@ package ui
 import (
 	"mime"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -186,7 +187,7 @@ func newComponentPage(c pipeline.ComponentState, all []pipeline.ComponentState) 
 		states[all[i].ID] = all[i].Health.State.String()
 	}
 	refer := func(local string) componentRef {
-		id := globalID(c.ModuleID, local)
+		id := path.Join(c.ModuleID, local)
 		if state, ok := states[id]; ok {
 			return componentRef{id, local, state}
 		}
@@ -237,14 +238,6 @@ func fleetPages(k component.Kind) (links []navLink) {
 		links = append(links, navLink{"of", "/relabel", "Try statements"})
 	}
 	return links
-}
-
-// globalID returns the full ID for a local ID in a module.
-func globalID(module, local string) string {
-	if module == "" {
-		return local
-	}
-	return module + "/" + local
 }
 
 // modulesOf returns the modules that c created, each with its components sorted by ID.
