@@ -283,8 +283,8 @@ func (s *clusterState) hasPeersLocked(now time.Time) bool {
 	return len(s.roster.Living(now)) > 0 || s.hasForeignLocked()
 }
 
-// isMissingPeersLocked reports whether the last search for peers has failed, and no peer has joined
-// this node since. The caller must hold mu.
+// isMissingPeersLocked reports whether the last search for peers has failed and this node still has
+// none. The caller must hold mu.
 func (s *clusterState) isMissingPeersLocked(now time.Time) bool {
 	return s.joinError != "" && !s.hasPeersLocked(now)
 }

@@ -172,7 +172,7 @@ func (t tokenizedSource) endsInString(at int) bool {
 	})
 }
 
-var closedStringPattern = regexp.MustCompile("^`|" + `^"([^"\\]|\\.)*"`)
+var closedStringPattern = regexp.MustCompile("^`|" + `^"([^"\\]|\\.)*"`) // findFirstError checks backticks
 
 // previousToken returns the token before token i, skipping line terminators.
 func (t tokenizedSource) previousToken(i int) lexeme {

@@ -202,7 +202,7 @@ func (c *apiClient) newHTTPClient() (*http.Client, error) {
 // A statusError is a response with a status other than 200.
 type statusError struct {
 	status int
-	text   string // first line of the body
+	text   string // first line of the body, unless that is HTML
 	isTap  bool   // the request was for a tap
 }
 
@@ -244,6 +244,9 @@ func sendRequest(ctx context.Context, client *http.Client, base *url.URL, q apiR
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
+	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+		text = "" // the first line of a proxy's page explains nothing
+	}
 	return nil, &statusError{status: resp.StatusCode, text: text, isTap: q.path == "tap"}
 }
 

@@ -67,6 +67,17 @@ func TestForbiddenTapSuggestsNoCredentials(t *testing.T) {
 	}
 }
 
+func TestErrorPageOfAProxyIsReportedByItsStatus(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		w.WriteHeader(http.StatusBadRequest)
+		w.Write([]byte("<html>\r\n<head><title>400 Bad Request</title></head>\r\n</html>"))
+	}))
+	defer proxy.Close()
+
+	checkOutput(t, 2, "the server returned 400 Bad Request\n", "--addr", proxy.URL)
+}
+
 func TestRequestTimesOut(t *testing.T) {
 	done := make(chan struct{})
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-done }))

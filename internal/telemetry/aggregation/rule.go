@@ -42,7 +42,7 @@ func HasCounterSuffix(name string) bool {
 	return slices.ContainsFunc(counterSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
-// PartSuffixes end the names of the parts of a classic histogram or summary.
+// PartSuffixes end the names of the parts of a classic histogram or summary. All nodes must agree on them.
 var PartSuffixes = []string{"_bucket", "_sum", "_count"}
 
 // TrimHistogramSuffix returns the name of a classic histogram or summary for the name of one of its parts.

@@ -100,7 +100,7 @@ func scoreRelevance(s Section, terms []term, phrase string) (score float64, best
 	for line := range strings.Lines(s.text) {
 		weight := sumWeights(line, terms)
 		if strings.Contains(foldCase(line), phrase) {
-			weight *= 2
+			weight *= 2 // the row that quotes a message outranks others with the same words
 		}
 
 		if weight > bestWeight {

@@ -331,7 +331,7 @@ func TestQuotedMessagesFindTheTableOfErrors(t *testing.T) {
 		results, _ := Search(sections, query, 1)
 		if len(results) == 0 {
 			t.Errorf("%q finds nothing", query)
-		} else if results[0].Page != "errors" {
+		} else if results[0].Page != errorsPage {
 			t.Errorf("%q finds %s first", query, results[0].URL())
 		} else if !strings.Contains(results[0].line, query) {
 			t.Errorf("%q shows the row %q", query, results[0].line)
