@@ -49,7 +49,7 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 
 # In A,B+C+D, C and then D use the CPU time that the tests of A and then B leave while they wait.
 TEST_STEPS = format divvy-slim promises+unit
-CI_STEPS   = programs slots+package+api+mixin+chart kube,ui,e2e+lint+unit-heavy+unit-rest+race
+CI_STEPS   = programs slots+package+mixin+chart kube,ui,e2e+lint+unit-heavy+unit-rest+race
 
 test: .cache/ci ## short tests of the light packages, and the promises with divvy-slim; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

@@ -2,7 +2,7 @@
 
 KUBESERVER = e2e/kubeserver/.cache
 
-RELEASES       = 0358601 c98868d a1fd3128 c0057338 0af2c69e
+RELEASES       = 0358601 c98868d a1fd3128 c0057338 0af2c69e 728785df
 LATEST_RELEASE = $(lastword $(RELEASES))
 
 .PHONY: programs kubeserver

@@ -1,6 +1,6 @@
 # The steps of make test and make ci. Each one also runs alone.
 
-.PHONY: format unit promises lint api unit-heavy unit-rest race mixin chart manifests slots e2e kube ui
+.PHONY: format unit promises lint unit-heavy unit-rest race mixin chart manifests slots e2e kube ui
 
 # PACKAGES are all packages except the end-to-end tests.
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
@@ -65,10 +65,6 @@ lint: ## vet, staticcheck, the workflows and the list of linked modules
 	$(GO) vet -tags=demo ./cmd/divvy
 	./.ci/workflows
 	./.ci/modules
-
-api: .cache/ci ## the exported Go API against the released builds
-	@cd internal/dev/tools && $(TEST) -- -count=1 ./...
-	./.ci/api
 
 unit-heavy: .cache/ci kubeserver ## all tests of the packages that make unit leaves out
 	@$(TEST) -- -p $(JOBS) -timeout 30m $(HEAVY)

@@ -50,6 +50,13 @@ var positionCases = []storageCase{
 		want:    newDockerLines,
 	},
 	{
+		name: "docker-positions-after-alloy", since: release060, static: true, rollback: true,
+		write:   writePositionsAfterAlloy,
+		files:   []string{"loki.source.docker.in/positions", "loki.source.docker.in/imported.v1"},
+		prepare: func(s *storageFixture) { configureDocker(s, "out", dockerLines) },
+		want:    newDockerLines,
+	},
+	{
 		name: "docker-offsets", since: release030, static: true, rollback: true,
 		write:   readSource(2, func(s *storageFixture) { configureRestartedContainer(s, "before", false) }),
 		files:   []string{"loki.source.docker.in/positions"},
@@ -218,6 +225,18 @@ func configureDocker(s *storageFixture, label string, lines []dockerLine) {
 	for _, l := range lines {
 		daemon.Write(containerID, l.stream, storageTime(l.second).UnixNano(), l.text+"\n")
 	}
+}
+
+// writePositionsAfterAlloy continues at Alloy's position, which stays on the disk. A second program
+// that misreads the checksum of that file imports it again, and repeats lines.
+func writePositionsAfterAlloy(s *storageFixture) {
+	alloy := fmt.Sprintf("positions:\n  cursor-%s: \"%d\"\n", containerID, storageTime(0).Unix())
+	writeFileWithParents(s.t, filepath.Join(s.storage, "loki.source.docker.in/positions.yml"), []byte(alloy))
+
+	configureDocker(s, "before", dockerLines[:3])
+	s.start()
+	s.waitForItems(3)
+	s.stop()
 }
 
 // configureRestartedContainer is configureDocker for a container whose first run ends without a

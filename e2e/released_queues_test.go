@@ -91,7 +91,7 @@ var queueCases = []storageCase{
 	{
 		name: "remote-write-queue", static: true, rollback: true,
 		write:   writeRemoteWriteQueue,
-		files:   []string{"prometheus.remote_write.out/v1/cursor", "prometheus.remote_write.out/v2/cursor"},
+		files:   []string{"prometheus.remote_write.out/v1/cursor", "prometheus.remote_write.out/v2/cursor", "prometheus.remote_write.out/v1/sent.v1"},
 		prepare: useConfig(remoteWriteQueueConfig),
 		want: deliveries{
 			`/write/v1 {__name__="orders"}`:           {"2.5 @1767225602123", "3.5 @1767225603123"},

@@ -25,7 +25,7 @@ import (
 var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")
 
 // storageReleases lists the releases whose data for storageCases is in testdata.
-var storageReleases = []string{release020, release030, release040, release050}
+var storageReleases = []string{release020, release030, release040, release050, release060}
 
 // storageTimeout bounds each wait of a storageCase.
 const storageTimeout = 30 * time.Second

@@ -14,12 +14,13 @@ const (
 	release030 = "a1fd3128"
 	release040 = "c0057338"
 	release050 = "0af2c69e"
+	release060 = "728785df"
 
-	latestRelease = release050
+	latestRelease = release060
 )
 
 // releases lists the released builds, oldest first.
-var releases = []string{release010, release020, release030, release040, release050}
+var releases = []string{release010, release020, release030, release040, release050, release060}
 
 // isAtLeast reports whether a release is not older than oldest. An empty oldest allows all.
 func isAtLeast(release, oldest string) bool {

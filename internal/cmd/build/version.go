@@ -16,7 +16,7 @@ import (
 
 // sourceVersion is the newest version in CHANGELOG.md. The version that Go derives from Git is not
 // used, because it is v0.0.0 in a clone without tags.
-const sourceVersion = "v0.6.0"
+const sourceVersion = "v0.7.0"
 
 // Set by make build through the linker. They are never written, so they are constants in all but name.
 var (
