@@ -101,7 +101,8 @@ func TestArgumentsMatchTable(t *testing.T) {
 			got := map[string]row{}
 			for path, a := range listArguments(kind) {
 				kindOf := map[bool]string{true: "block", false: "attr"}[a.Block]
-				if !divvyOnlyArguments[kind.Name+" "+path] {
+				isListOfSuites := strings.HasSuffix(path, "tls_config . cipher_suites") || path == "argument scrape . cipher_suites"
+				if !divvyOnlyArguments[kind.Name+" "+path] && !isListOfSuites {
 					got[path] = row{Kind: kindOf, Required: a.Required}
 				}
 			}

@@ -172,6 +172,9 @@ func (o *oauth2) validate() error {
 	if o.TLS != nil {
 		errs = append(errs, o.TLS.validate("oauth2 > tls_config"))
 	}
+	if o.TLS != nil && len(o.TLS.CipherSuites) > 0 {
+		errs = append(errs, errors.New("oauth2 > tls_config cannot have cipher_suites: the client for tokens offers only the default suites"))
+	}
 	return errors.Join(errs...)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -33,6 +34,7 @@ type TLS struct {
 	ServerName         string     `alloy:"server_name,attr,optional"`          // in the server's certificate; empty: the host of the URL
 	InsecureSkipVerify bool       `alloy:"insecure_skip_verify,attr,optional"` // accept any certificate
 	MinVersion         TLSVersion `alloy:"min_version,attr,optional"`
+	CipherSuites       []string   `alloy:"cipher_suites,attr,optional"` // Go's names; empty: its default suites
 }
 
 // TLSVersion is TLS10, TLS11, TLS12 or TLS13; empty leaves it to the library.
@@ -51,9 +53,10 @@ func (v *TLSVersion) UnmarshalText(text []byte) error {
 // MarshalText returns the name of the version.
 func (v TLSVersion) MarshalText() ([]byte, error) { return []byte(v), nil }
 
-// Prometheus returns t for the client of the Prometheus libraries.
+// Prometheus returns t for the client of the Prometheus libraries. Pass it to httpauth.NewTLSConfig,
+// because config.NewTLSConfig rejects cipher suites.
 func (t *TLS) Prometheus() config.TLSConfig {
-	return config.TLSConfig{
+	c := config.TLSConfig{
 		CA:                 normalisePEM(t.CA),
 		CAFile:             t.CAFile,
 		Cert:               normalisePEM(t.Cert),
@@ -64,6 +67,8 @@ func (t *TLS) Prometheus() config.TLSConfig {
 		InsecureSkipVerify: t.InsecureSkipVerify,
 		MinVersion:         config.TLSVersions[string(t.MinVersion)],
 	}
+	httpauth.SetCipherSuites(&c, t.CipherSuites)
+	return c
 }
 
 // FindDefects implements component.DefectFinder for the certificates that are given as text.
@@ -110,8 +115,8 @@ func checkPEMFile(name, path string) error {
 	return nil
 }
 
-// Validate reports values given both inline and as a file, malformed PEM files, and a certificate
-// without a key or vice versa.
+// Validate reports values given both inline and as a file, malformed PEM files, a certificate
+// without a key or vice versa, and unknown cipher suites.
 func (t *TLS) Validate() error { return t.validate("tls_config") }
 
 // validate is Validate for a block of that name.
@@ -136,6 +141,10 @@ func (t *TLS) validate(block string) error {
 	}
 	if key && !cert {
 		errs = append(errs, fmt.Errorf("%s has a key but no certificate: set cert_pem or cert_file", block))
+	}
+
+	if _, err := httpauth.ParseCipherSuites(t.CipherSuites); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", block, err))
 	}
 	return errors.Join(errs...)
 }

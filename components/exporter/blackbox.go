@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -72,13 +73,23 @@ func (a *blackboxArguments) buildTargets() ([]exporting.Target, error) {
 	return list, err
 }
 
-// parseBlackboxModules parses modules as blackbox_exporter does.
+// parseBlackboxModules parses modules as blackbox_exporter does, and their cipher suites.
 func parseBlackboxModules(text string) (*config.Config, error) {
+	rest, suites, err := cutCipherSuites(text)
+	if err != nil {
+		return nil, explainModulesError([]byte(text), err)
+	}
+
 	c := new(config.Config)
-	d := yaml.NewDecoder(strings.NewReader(text))
+	d := yaml.NewDecoder(strings.NewReader(rest))
 	d.KnownFields(true)
 	if err := d.Decode(c); err != nil {
 		return nil, explainModulesError([]byte(text), err)
+	}
+
+	for name, module := range c.Modules {
+		httpauth.SetCipherSuites(&module.HTTP.HTTPClientConfig.TLSConfig, suites[name])
+		c.Modules[name] = module
 	}
 	return c, nil
 }

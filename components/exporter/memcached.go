@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/common/config"
 	"github.com/prometheus/memcached_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/exporters/connguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -40,7 +40,7 @@ func openMemcached(env component.Env, a memcachedArguments) (*exporting.Source, 
 		host, _, _ := net.SplitHostPort(a.Address)
 		settings.ServerName = cmp.Or(settings.ServerName, host)
 		var err error
-		if tlsConfig, err = config.NewTLSConfig(&settings); err != nil {
+		if tlsConfig, err = httpauth.NewTLSConfig(settings); err != nil {
 			return nil, err
 		}
 	}

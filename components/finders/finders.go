@@ -96,6 +96,9 @@ func loadSettings(settings map[string]any, c discovery.Config, client *args.HTTP
 	}
 
 	if to := v.FieldByName("TLSConfig"); client != nil && to.IsValid() {
+		if len(client.TLS.CipherSuites) > 0 {
+			return nil, errors.New("tls_config cannot have cipher_suites: this component offers only the default suites")
+		}
 		to.Set(reflect.ValueOf(client.TLS.Prometheus()))
 	}
 	return c, nil

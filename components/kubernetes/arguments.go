@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/kube/operator"
 )
 
@@ -92,6 +93,8 @@ type scrapeOptions struct {
 	HonorMetadata     bool `alloy:"honor_metadata,attr,optional"`
 	TypeAndUnitLabels bool `alloy:"enable_type_and_unit_labels,attr,optional"`
 	StartTimestamps   bool `alloy:"start_timestamp_zero_ingestion,attr,optional"`
+
+	CipherSuites []string `alloy:"cipher_suites,attr,optional"` // as in tls_config
 }
 
 // A Selector is a block that selects objects by their labels.
@@ -143,7 +146,7 @@ func (a *operatorArgs) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validate checks the interval and the timeout.
+// validate checks the interval, the timeout and the cipher suites.
 func (s *scrapeOptions) validate() error {
 	switch {
 	case s.Interval < time.Millisecond:
@@ -151,7 +154,9 @@ func (s *scrapeOptions) validate() error {
 	case s.Timeout <= 0:
 		return fmt.Errorf("scrape > default_scrape_timeout must be greater than 0, not %s", s.Timeout)
 	}
-	return nil
+
+	_, err := httpauth.ParseCipherSuites(s.CipherSuites)
+	return err
 }
 
 // Labels converts s to a Kubernetes label selector. A nil Selector matches all objects.

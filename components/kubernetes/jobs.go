@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
@@ -49,7 +51,7 @@ func (t *jobTranslator) setOptions(options scrapeOptions) ([]*jobs.Job, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if options == t.options {
+	if reflect.DeepEqual(options, t.options) {
 		return nil, false
 	}
 
@@ -159,6 +161,7 @@ func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 		ConvertToNHCB:     c.ConvertClassicHistogramsToNHCBEnabled(),
 	}
 
+	httpauth.SetCipherSuites(&out.HTTP.TLSConfig, o.CipherSuites)
 	for _, p := range c.ScrapeProtocols {
 		out.Protocols = append(out.Protocols, scrape.Protocol(p))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -199,20 +200,11 @@ func (t *TLS) parseCipherSuites() ([]uint16, error) {
 		return nil, nil
 	}
 
-	var out []uint16
-	known := append(tls.CipherSuites(), tls.InsecureCipherSuites()...)
-next:
-	for name := range strings.SplitSeq(t.CipherSuites, ",") {
-		name = strings.TrimSpace(name)
-		for _, suite := range known {
-			if suite.Name == name {
-				out = append(out, suite.ID)
-				continue next
-			}
-		}
-		return nil, fmt.Errorf("unknown cipher suite %q in cipher_suites", name)
+	names := strings.Split(t.CipherSuites, ",")
+	for i, name := range names {
+		names[i] = strings.TrimSpace(name)
 	}
-	return out, nil
+	return httpauth.ParseCipherSuites(names)
 }
 
 // loadConfig reads the files and returns the configuration of a server.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/prometheus/common/config"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -106,7 +106,7 @@ func (a *kafkaAuthentication) loadOptions() (options []kgo.Opt, err error) {
 
 	// Each connection reads the files again, so that certificates can be rotated.
 	return append(options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-		cfg, err := config.NewTLSConfig(new(secure.Prometheus()))
+		cfg, err := httpauth.NewTLSConfig(secure.Prometheus())
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 
@@ -32,7 +33,7 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return fetch.Page{}, err
+		return fetch.Page{}, tlsclient.ExplainAlert(err)
 	}
 	defer resp.Body.Close()
 

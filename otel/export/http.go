@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -78,7 +79,7 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 			e.renewal.RecordFailure()
 		}
 		if err != nil {
-			err = explainTimeout(err, time.Since(start), e.cfg.ClientConfig.Timeout)
+			err = explainTimeout(tlsclient.ExplainAlert(err), time.Since(start), e.cfg.ClientConfig.Timeout)
 			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), partialSuccess{}
 		}
 		defer resp.Body.Close()

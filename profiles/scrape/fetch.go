@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
@@ -28,7 +29,7 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 
 	resp, err := s.client.Do(req)
 	if outer, ok := errors.AsType[*url.Error](err); ok {
-		return nil, outer.Err // the URL is displayed next to the error
+		return nil, tlsclient.ExplainAlert(outer.Err) // the URL is displayed next to the error
 	}
 	if err != nil {
 		return nil, err

@@ -2,13 +2,16 @@ package httpauth
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/prometheus/common/config"
 )
 
-// NewClient is like config.NewClientFromConfig. With OAuth2, the client fetches a new token after a
-// response with 401 and repeats the request, because a token may be revoked before it expires.
+// NewClient is like config.NewClientFromConfig, with the suites of SetCipherSuites. With OAuth2, the
+// client fetches a new token after a response with 401 and repeats the request, because a token may
+// be revoked before it expires.
 func NewClient(cfg config.HTTPClientConfig, name string, options ...config.HTTPClientOption) (*http.Client, error) {
+	options = append(slices.Clip(options), config.WithNewTLSConfigFunc(buildTLSConfig))
 	client, err := config.NewClientFromConfig(cfg, name, options...)
 	if err != nil || cfg.OAuth2 == nil {
 		return client, err

@@ -112,7 +112,7 @@ func (s *Source) Load() (_ *Credentials, err error) {
 	}
 
 	if s.tls == nil {
-		if s.tls, err = config.NewTLSConfig(&s.cfg.TLSConfig); err != nil {
+		if s.tls, err = NewTLSConfig(s.cfg.TLSConfig); err != nil {
 			return nil, err
 		}
 	}

@@ -57,6 +57,15 @@ func IsAlert(err error) bool {
 	return ok && op.Op == "remote error"
 }
 
+// ExplainAlert adds a remedy to the alert of a server that has no cipher suite in common with the
+// client, since the alert does not say so. It returns other errors unchanged.
+func ExplainAlert(err error) error {
+	if !IsAlert(err) || !strings.HasSuffix(err.Error(), "handshake failure") {
+		return err
+	}
+	return fmt.Errorf("%w (if the server has only RSA key exchange, list its suites in cipher_suites)", err)
+}
+
 // MayRequireHTTP2 reports whether the server has not confirmed HTTP/1.1 in the handshake. Some
 // servers that only support HTTP/2 complete it anyway, and then close the connection.
 func MayRequireHTTP2(conn *tls.Conn) bool { return conn.ConnectionState().NegotiatedProtocol == "" }

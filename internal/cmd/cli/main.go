@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/cmd/configfile"
 	"github.com/divvy-collector/divvy/internal/cmd/node"
@@ -21,6 +22,7 @@ import (
 // Main runs the command line of this process, and exits.
 func Main(variant build.Variant) {
 	build.PublishVersion()
+	httpauth.ApplyCipherSuitesInLibraries()
 	os.Exit(execute(os.Args[1:], console{variant: variant, in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }
 

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
 	"time"
 
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/logs/syslog"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -122,7 +124,7 @@ func (l *syslogListener) Validate() error {
 }
 
 // usesTLS reports whether the listener has a non-empty tls_config block.
-func (l *syslogListener) usesTLS() bool { return l.TLS != nil && *l.TLS != (args.TLS{}) }
+func (l *syslogListener) usesTLS() bool { return l.TLS != nil && !reflect.ValueOf(*l.TLS).IsZero() }
 
 // checkFiles reports a certificate or a key that cannot be used.
 func (l *syslogListener) checkFiles() error {
@@ -185,8 +187,14 @@ func loadServerTLS(t *args.TLS) (*tls.Config, error) {
 		return nil, fmt.Errorf("use certificate and key: %w", err)
 	}
 
+	suites, err := httpauth.ParseCipherSuites(t.CipherSuites)
+	if err != nil {
+		return nil, err
+	}
+
 	out := &tls.Config{
 		Certificates: []tls.Certificate{pair},
+		CipherSuites: suites,
 		MinVersion:   uint16(config.TLSVersions[string(t.MinVersion)]),
 	}
 	if t.CA == "" && t.CAFile == "" {

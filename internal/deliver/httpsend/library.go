@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 )
 
 const (
@@ -36,7 +37,7 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 
 	resp, err := c.library.Do(req)
 	if err != nil {
-		return deliver.Reply{Err: err}
+		return deliver.Reply{Err: tlsclient.ExplainAlert(err)}
 	}
 	defer resp.Body.Close()
 
