@@ -56,7 +56,7 @@ func (r *Release) writeSBOM(b Binary) error {
 		Spec:     "1.5",
 		Version:  1,
 		Metadata: sbomMetadata{r.Time.Format(time.RFC3339), self},
-		// The version of the standard library is that of the compiler, such as go1.26.5.
+		// The version of the standard library is that of the compiler, such as go1.27.5.
 		Components: []sbomComponent{newSBOMComponent("library", "stdlib", strings.TrimPrefix(b.info.GoVersion, "go"))},
 	}
 	for _, m := range b.info.Deps {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -226,6 +227,39 @@ func TestPlainErrorsMatchNetHTTP(t *testing.T) {
 	f(50 * time.Millisecond) // the listener never accepts the connection
 	lis.Close()
 	f(10 * time.Second)
+}
+
+// net/http reads the rest of a body after Close, which must delay neither that request nor the next.
+func TestEndlessOrStalledResponseDelaysNothing(t *testing.T) {
+	f := func(pieces int, signer Signer) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				for range pieces {
+					if _, err := w.Write(make([]byte, maxResponse)); err != nil {
+						return
+					}
+				}
+				<-r.Context().Done()
+			}))
+			c := newClient(t, Config{Signer: signer}, server.Client().Transport.(*http.Transport).DialContext)
+
+			start := time.Now()
+			for range 3 {
+				if r := c.Post(t.Context(), Request{Body: []byte("a")}); r.Status != http.StatusOK {
+					t.Errorf("%d pieces: status %d, error %v", pieces, r.Status, r.Err)
+				}
+			}
+			if took := time.Since(start); took > 0 {
+				t.Errorf("%d pieces: three requests took %s", pieces, took)
+			}
+		})
+	}
+	for _, signer := range []Signer{nil, nopSigner{}} { // with a signer, net/http sends
+		f(2, signer)
+		f(math.MaxInt, signer)
+	}
 }
 
 func TestHTTP10ResponseCausesNoDuplicateRequest(t *testing.T) {

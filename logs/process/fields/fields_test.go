@@ -111,15 +111,30 @@ func FuzzValuesMatchEncodingJSON(f *testing.F) {
 }
 
 func FuzzQuoteMatchesEncodingJSON(f *testing.F) {
-	for _, text := range []string{"", "a<b>&\"\\\n\r\t\b\f\x00\x1f\x7f", "ü\u2028\u2029\xff€😀"} {
+	for _, text := range []string{"", "a<b>&\"\\\n\r\t\b\f\x00\x1f\x7f", "ü\u2028\u2029\xff€😀\ufffd"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		want, _ := json.Marshal(text)
-		if got := Quote(nil, []byte(text)); !bytes.Equal(got, want) {
+		if got, want := Quote(nil, []byte(text)), quoteByCharacter(text); !bytes.Equal(got, want) {
 			t.Errorf("%q gives %s; want %s", text, got, want)
 		}
 	})
+}
+
+// quoteByCharacter quotes as encoding/json does, except that it escapes the replacement of an invalid
+// byte. The lines of stage.pack have that form.
+func quoteByCharacter(text string) []byte {
+	out := []byte{'"'}
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		quoted, _ := json.Marshal(text[:size])
+		if r == utf8.RuneError && size == 1 {
+			quoted = []byte(`"\ufffd"`)
+		}
+		out = append(out, quoted[1:len(quoted)-1]...)
+		text = text[size:]
+	}
+	return append(out, '"')
 }
 
 func TestDecimal(t *testing.T) {

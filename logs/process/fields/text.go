@@ -79,7 +79,8 @@ func parseHex4(text []byte) (rune, bool) {
 	return r, true
 }
 
-// Quote appends text as a JSON string, with <, > and & escaped as encoding/json does.
+// Quote appends text as a JSON string, with <, > and & escaped as encoding/json does. An invalid byte
+// becomes \ufffd.
 func Quote(dst, text []byte) []byte {
 	const digits = "0123456789abcdef"
 	dst = append(dst, '"')

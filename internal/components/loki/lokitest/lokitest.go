@@ -44,7 +44,11 @@ func DecodeArguments(t *testing.T, kind component.Kind, body string, vars map[st
 // CheckGoroutineLeaks fails a test that leaks goroutines. Call it first.
 func CheckGoroutineLeaks(t *testing.T) {
 	before := goleak.IgnoreCurrent()
-	t.Cleanup(func() { goleak.VerifyNone(t, before) })
+
+	// After a request whose body it has not read to the end, net/http sleeps for 500 ms, which is longer
+	// than goleak waits. The handler has returned by then, and the goroutine ends by itself.
+	lingering := goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait")
+	t.Cleanup(func() { goleak.VerifyNone(t, before, lingering) })
 }
 
 // A Component is a component under test.

@@ -144,7 +144,7 @@ func TestCheckCoversImporters(t *testing.T) {
 	integration.Require(t, "Git")
 	t.Parallel()
 	dir := t.TempDir()
-	writeFile(t, dir+"/go.mod", "module github.com/divvy-collector/divvy\ngo 1.26\n")
+	writeFile(t, dir+"/go.mod", "module github.com/divvy-collector/divvy\ngo 1.27\n")
 	writeFile(t, dir+"/low/a.go", "package low\nconst N = 1\n")
 	writeFile(t, dir+"/high/a_test.go", `package high
 import ("testing"; "github.com/divvy-collector/divvy/low")
