@@ -3,6 +3,7 @@
 //
 //	hash     detection of unchanged text
 //	number   the parser of values
+//	json     reading and writing JSON in log lines
 //	snappy   the compressor, by protocol and chunk size
 //	gunzip   the decoder of compressed scrapes
 //	append   writing to a queue, with its checksum

@@ -3,6 +3,7 @@ package fields
 import (
 	"bytes"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -79,13 +80,30 @@ func parseHex4(text []byte) (rune, bool) {
 	return r, true
 }
 
+// isPlain has the ASCII characters that Quote copies.
+var isPlain = func() (table [256]bool) {
+	for c := byte(' '); c < utf8.RuneSelf; c++ {
+		table[c] = !strings.ContainsRune(`"\<>&`, rune(c))
+	}
+	return table
+}()
+
 // Quote appends text as a JSON string, with <, > and & escaped as encoding/json does. An invalid byte
-// becomes \ufffd.
+// becomes \ufffd. jsontext.AppendQuote writes none of these escapes.
 func Quote(dst, text []byte) []byte {
 	const digits = "0123456789abcdef"
 	dst = append(dst, '"')
 
 	for i := 0; i < len(text); {
+		begin := i
+		for i < len(text) && isPlain[text[i]] {
+			i++
+		}
+		dst = append(dst, text[begin:i]...)
+		if i == len(text) {
+			break
+		}
+
 		c := text[i]
 		if c >= utf8.RuneSelf {
 			r, n := utf8.DecodeRune(text[i:])
@@ -116,11 +134,9 @@ func Quote(dst, text []byte) []byte {
 			dst = append(dst, `\b`...)
 		case c == '\f':
 			dst = append(dst, `\f`...)
-		case c < ' ', c == '<', c == '>', c == '&':
+		default:
 			dst = append(dst, `\u00`...)
 			dst = append(dst, digits[c>>4], digits[c&0xf])
-		default:
-			dst = append(dst, c)
 		}
 	}
 	return append(dst, '"')
