@@ -151,6 +151,7 @@ func (a *ageingCluster) renewCertificate(d *divvy) {
 func (a *ageingCluster) recordUsage(minute int) {
 	for _, name := range lastingNodes {
 		d := a.node(name)
+		d.checkLeakedGoroutines()
 		d.get("/debug/pprof/heap?gc=1") // pooled buffers survive one collection
 		_, profile := d.get("/debug/pprof/heap?gc=1")
 		_, page := d.get("/metrics")

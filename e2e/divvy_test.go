@@ -199,6 +199,15 @@ func (d *divvy) stop() {
 	}
 }
 
+// checkLeakedGoroutines fails the test if the runtime finds goroutines that nothing can wake.
+func (d *divvy) checkLeakedGoroutines() {
+	d.fx.t.Helper()
+	_, profile := d.get("/debug/pprof/goroutineleak?debug=1")
+	if !strings.HasPrefix(profile, "goroutineleak profile: total 0\n") {
+		d.fx.t.Errorf("divvy has leaked goroutines:\n%s", profile)
+	}
+}
+
 // kill sends SIGKILL, waits for the exit, and returns the time of the signal.
 func (d *divvy) kill() time.Time {
 	d.fx.t.Helper()

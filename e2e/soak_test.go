@@ -49,6 +49,7 @@ func TestSoakLosesNoAcceptableSamples(t *testing.T) {
 			s.d.start()
 			s.injectFaults(cmp.Or(*soakSeed, uint64(time.Now().UnixNano())))
 			s.awaitBacklog()
+			s.d.checkLeakedGoroutines()
 			s.d.stop()
 			s.deliverDivertedSeries()
 			s.checkAllSamples()
