@@ -74,8 +74,8 @@ func localID(id string) string { return path.Base(id) }
 
 // moduleID returns the part of a full ID that names the module; "" for the root.
 func moduleID(id string) string {
-	if i := strings.LastIndexByte(id, '/'); i >= 0 {
-		return id[:i]
+	if module, _, ok := strings.CutLast(id, "/"); ok {
+		return module
 	}
 	return ""
 }

@@ -8,8 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/vfs"
@@ -75,7 +74,7 @@ func ID(storage string) (string, error) {
 		return seed.UID, nil
 	}
 
-	seed.UID = uuid.NewString()
+	seed.UID = uuid.NewV4().String()
 	text, err := json.Marshal(seed)
 	if err != nil {
 		return "", err

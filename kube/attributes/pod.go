@@ -121,8 +121,8 @@ func isRepoDigest(id string) bool { return strings.Contains(id, "@") && !strings
 // registry:5000/web and 1.
 func parseImage(image string) (name, tag string) {
 	name, _, hasDigest := strings.Cut(image, "@")
-	if i := strings.LastIndexByte(name, ':'); i > strings.LastIndexByte(name, '/') {
-		return name[:i], name[i+1:]
+	if repository, tag, ok := strings.CutLast(name, ":"); ok && !strings.Contains(tag, "/") {
+		return repository, tag
 	}
 	if hasDigest || name == "" {
 		return name, ""
@@ -180,8 +180,8 @@ func describePod(p *corev1.Pod) map[string]string {
 // "" if that is not possible.
 func inferDeploymentName(replicaSet, hash string) string {
 	if hash == "" {
-		if i := strings.LastIndexByte(replicaSet, '-'); i > 0 {
-			return replicaSet[:i]
+		if name, _, ok := strings.CutLast(replicaSet, "-"); ok {
+			return name
 		}
 		return ""
 	}

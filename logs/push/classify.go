@@ -85,9 +85,8 @@ func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 
 // parseIgnoredCount returns the number of ignored lines that text reports, or n if it reports none.
 func parseIgnoredCount(text string, n int) int {
-	const prefix = "total ignored: "
-	if i := strings.LastIndex(text, prefix); i >= 0 {
-		_, _ = fmt.Sscanf(text[i+len(prefix):], "%d", &n) // n is unchanged if there is no number
+	if _, total, ok := strings.CutLast(text, "total ignored: "); ok {
+		_, _ = fmt.Sscanf(total, "%d", &n) // n is unchanged if there is no number
 	}
 	return n
 }

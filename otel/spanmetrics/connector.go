@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/connector"
 	"go.opentelemetry.io/collector/consumer"
@@ -35,7 +35,7 @@ func newConnector(
 		cfg:        cfg.(*Config),
 		log:        s.Logger,
 		next:       next,
-		instanceID: uuid.NewString(),
+		instanceID: uuid.NewV4().String(),
 		resources:  map[string]*resourceSeries{},
 	}
 	c.calls = newDimensions(c.cfg.Dimensions, c.cfg.CallsDimensions)

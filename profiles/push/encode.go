@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+	"uuid"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/google/uuid"
 	"github.com/grafana/pyroscope/api/model/labelset"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -65,7 +65,7 @@ func encodeRecord(p profiles.Profile, external map[string]string) (queue.Record,
 	}
 
 	if p.ID == "" {
-		p.ID = uuid.NewString()
+		p.ID = uuid.NewV4().String()
 	}
 	r.Payload = encodePush(p, lset)
 	return r, nil

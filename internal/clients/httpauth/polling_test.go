@@ -4,28 +4,24 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/common/config"
-
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
 
 func TestPollingClientConnectsEveryFiveMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New()
-		socket := network.Listen("127.0.0.1:80")
-		server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
-		go func() { _ = server.Serve(socket) }()
-		defer server.Close()
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		inMemory := server.Client().Transport.(*http.Transport)
 
 		var dials atomic.Int32
 		dial := func(ctx context.Context, protocol, addr string) (net.Conn, error) {
 			dials.Add(1)
-			return network.Dialer("127.0.0.2")(ctx, protocol, addr)
+			return inMemory.DialContext(ctx, protocol, addr)
 		}
 		client, err := NewPollingClient(config.HTTPClientConfig{BearerToken: "a"}, "test", config.WithDialContextFunc(dial))
 		if err != nil {

@@ -31,13 +31,12 @@ func ListStored(dir string) map[string][]string {
 // findMainDir returns the name of the main queue's directory to which an entry of root belongs.
 func findMainDir(root, entry string) string {
 	stem, _, _ := strings.Cut(entry, ".")
-	at := strings.LastIndex(stem, guestInfix)
-	if at < 0 {
+	mainDir, _, hasInfix := strings.CutLast(stem, guestInfix)
+	if !hasInfix {
 		return stem
 	}
 
 	// The name of an endpoint may contain the infix too, so the marker decides.
-	mainDir := stem[:at]
 	for _, id := range listGuestIDs(vfs.OS(), path.Join(root, mainDir)) {
 		if stem == mainDir+guestInfix+escapeName(id) {
 			return mainDir

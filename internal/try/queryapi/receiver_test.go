@@ -3,6 +3,7 @@ package queryapi
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,8 +11,6 @@ import (
 	"testing/synctest"
 
 	"github.com/prometheus/common/config"
-
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
 
 // postQuery returns the requests of one query to a server that responds with these statuses first.
@@ -27,16 +26,12 @@ func postQuery(t *testing.T, options, writerURL string, statuses ...int) (reques
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New()
-		server := &http.Server{Handler: http.HandlerFunc(handler)}
-		listener := network.Listen("127.0.0.1:1")
-		go func() { _ = server.Serve(listener) }()
-		defer server.Close()
+		inMemory := httptest.NewTestServer(t, http.HandlerFunc(handler)).Client().Transport.(*http.Transport)
 
 		cfg := Config{
 			Getenv:        func(string) string { return "own" },
 			Progress:      func(string) {},
-			clientOptions: []config.HTTPClientOption{config.WithDialContextFunc(network.Dialer("127.0.0.1"))},
+			clientOptions: []config.HTTPClientOption{config.WithDialContextFunc(inMemory.DialContext)},
 		}
 		receiver, _ := ParseReceiver("http://127.0.0.1:1" + options)
 		u, _ := url.Parse(writerURL)
