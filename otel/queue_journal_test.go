@@ -95,8 +95,7 @@ func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
 		disk := vfs.NewMem()
 		requireReplay := func(want ...string) {
 			t.Helper()
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			_, tracker, stop := start(disk.Crash())
 			stop()
 			if !slices.Equal(tracker.replayed, want) {

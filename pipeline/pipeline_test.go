@@ -195,8 +195,7 @@ func TestImportFollowsPolledFile(t *testing.T) {
 		rec.drainEvents()
 		f := func(want string) {
 			t.Helper()
-			time.Sleep(11 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(11 * time.Second)
 			if got := rec.drainEvents(); got != want {
 				t.Errorf("got %q; want %q", got, want)
 			}

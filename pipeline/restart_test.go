@@ -131,8 +131,7 @@ func runFaultTest(t *testing.T, test func(faultTest)) {
 // expect waits, and then checks the health of test.faulty.x and the value that test.pass.next has.
 func (t faultTest) expect(after time.Duration, health, value string) {
 	t.Helper()
-	time.Sleep(after)
-	synctest.Wait()
+	synctest.Sleep(after)
 	x, _ := t.p.Component("test.faulty.x")
 	next, _ := t.p.Component("test.pass.next")
 	if got := x.Health.State.String() + ": " + x.Health.Message; !strings.HasPrefix(got, health) || next.Arguments != (textValue{value}) {

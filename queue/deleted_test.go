@@ -47,16 +47,14 @@ func TestLogSurvivesDeletedDirectory(t *testing.T) {
 		time.Sleep(time.Minute + time.Second/2) // between two rounds
 		disk.RemoveAll("q")
 		l.appendRange(10, 12)
-		time.Sleep(deletionCheckRounds * time.Second)
-		synctest.Wait()
+		synctest.Sleep(deletionCheckRounds * time.Second)
 		checkOneErrorLogged(t, out, "dir=q files=3 lost_records=0")
 		l.appendRange(12, 20)
 		again := openQueue(t, smallConfig(disk.Crash()))
 		again.consumeRange(0, 20)
 		again.close()
 		l.consumeRange(0, 20)
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		checkOneErrorLogged(t, out, "")
 		cancel()
 		<-done

@@ -54,8 +54,7 @@ func TestHealthExplainsAFailedJoin(t *testing.T) {
 					ours(c)
 				}
 			})
-			time.Sleep(20 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(20 * time.Second)
 			if err := x.Health(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("%s: %v; want %q", desc, err, want)
 			}

@@ -28,8 +28,7 @@ func TestMetricsMatchTheGoldenFile(t *testing.T) {
 			c.Cluster = "other"
 			c.Peers = func(context.Context) ([]string, error) { return []string{x.addr}, nil }
 		})
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		families, err := registry.Gather()
 		if err != nil {
 			t.Fatal(err)

@@ -54,8 +54,7 @@ func TestMessagesReachTheirRecipient(t *testing.T) {
 		x.SendMessage("node-2", "x", []byte("lost"))
 		x.SendMessage("node-1", "m.i/kind.label", []byte("one"))
 		y.SendMessage("node-0", "kind", []byte(long))
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		e.wantReceived(t, "a second later", "node-1 receives from node-0's m.i/kind.label: one", "node-0 receives from node-1's kind: "+long)
 	})
 }

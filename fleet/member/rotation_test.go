@@ -35,8 +35,7 @@ func TestASecretThatCannotBeAppliedIsAProblem(t *testing.T) {
 
 		f := func(after time.Duration, want string) {
 			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
+			synctest.Sleep(after)
 			if got := fmt.Sprint(errors.Join(client.state.listFaults()...)); !strings.HasPrefix(got, want) {
 				t.Errorf("got %q; want %q", got, want)
 			}

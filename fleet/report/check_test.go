@@ -320,8 +320,7 @@ func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 			go w.nodes["a"].Events(t.Context())
 		}
 		synctest.Wait()
-		time.Sleep(10 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Millisecond)
 		if got := w.nodes["b"].requests; got != 3 {
 			t.Errorf("b received %d requests; want 3", got)
 		}

@@ -378,8 +378,7 @@ func TestClockMatchesNaiveClock(t *testing.T) {
 			d.clock.Set(model.entries)
 			for range 40 {
 				from := d.now()
-				time.Sleep(1500*time.Millisecond + time.Duration(r.IntN(8000))*time.Millisecond + 137*time.Microsecond)
-				synctest.Wait()
+				synctest.Sleep(1500*time.Millisecond + time.Duration(r.IntN(8000))*time.Millisecond + 137*time.Microsecond)
 				model.serveRange(from, d.now())
 				members = mutateMembers(r, members, d.now())
 				view := owner.NewView(members...)

@@ -74,8 +74,7 @@ func (f *clockFixture) stepWallClock(by time.Duration) {
 
 // collectDue sleeps, and returns the slots served since its previous call.
 func (f *clockFixture) collectDue(wait time.Duration) (dues []Due, calls int) {
-	time.Sleep(wait)
-	synctest.Wait()
+	synctest.Sleep(wait)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	dues, calls = f.dues, f.calls

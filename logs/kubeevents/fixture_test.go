@@ -196,8 +196,7 @@ func (fx *fixture) emitEvent(namespace, name string, count int32) {
 
 // wait lets time pass.
 func (fx *fixture) wait(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // checkExactlyOnce checks that every event has arrived once.

@@ -185,8 +185,7 @@ func TestTracesOfManyFilesAreWhole(t *testing.T) {
 				time.Sleep(time.Millisecond) // reading
 			}
 		}
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		cut := 0
 		for _, e := range next.got {
 			if s := string(e.Line); s[0] == 'S' && s != fmt.Sprintf("S%c\na\nb\nc", s[1]) && s != fmt.Sprintf("S%d\na", rounds-1) {

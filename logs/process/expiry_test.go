@@ -17,8 +17,7 @@ func appendAndPause(t *testing.T, p *Pipeline, list []logs.Entry, pause time.Dur
 	if err := p.Append(t.Context(), list); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(pause)
-	synctest.Wait()
+	synctest.Sleep(pause)
 }
 
 func TestEndedStreamsAreFreed(t *testing.T) {

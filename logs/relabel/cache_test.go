@@ -15,8 +15,7 @@ func TestEndedStreamsExpire(t *testing.T) {
 			if n := c.size(); n != want {
 				t.Errorf("got %d streams; want %d", n, want)
 			}
-			time.Sleep(5 * time.Minute)
-			synctest.Wait()
+			synctest.Sleep(5 * time.Minute)
 		}
 	})
 }

@@ -17,8 +17,7 @@ func TestSeriesOfEndedOriginsExpire(t *testing.T) {
 			if n := testutil.CollectAndCount(m.byCategory); n != want {
 				t.Errorf("got %d series; want %d", n, want)
 			}
-			time.Sleep(24 * time.Hour)
-			synctest.Wait()
+			synctest.Sleep(24 * time.Hour)
 		}
 	})
 }

@@ -20,8 +20,7 @@ func TestOnlyFrequentFlushesShareRequests(t *testing.T) {
 					t.Fatal(err)
 				}
 
-				time.Sleep(pause)
-				synctest.Wait()
+				synctest.Sleep(pause)
 				if waiting := i + 1 - len(g.rcv.points()); time.Duration(waiting)*pause > commitAfter {
 					t.Fatalf("%d samples wait, with %v between flushes", waiting, pause)
 				}

@@ -38,8 +38,7 @@ func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
 					g.rcv.setHandler(respondWith(503))
 					g.appendSamples(2, 0, 0)
 					act(g, telemetry.Fanout([]telemetry.Sink{sinktest.NewRecorder(), g.Writer}))
-					time.Sleep(commitAfter)
-					synctest.Wait()
+					synctest.Sleep(commitAfter)
 					disk := g.disk.Crash()
 					g.close()
 					if got := g.deliverFrom(disk); !slices.Equal(got, want) {

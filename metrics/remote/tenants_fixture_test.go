@@ -130,6 +130,5 @@ func (s *tenantStore) check(t *testing.T, series, rounds int, tenants ...string)
 }
 
 func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }

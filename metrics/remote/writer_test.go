@@ -154,13 +154,11 @@ func TestCommitsWithinAQuarterOfASecond(t *testing.T) {
 		g := newRig(t, nil)
 		defer g.close()
 		g.appendSamples(1, 0, 1)
-		time.Sleep(249 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(249 * time.Millisecond)
 		if n := len(g.rcv.points()); n != 0 {
 			t.Errorf("%d samples were sent after 249 ms; want them grouped", n)
 		}
-		time.Sleep(time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Millisecond)
 		if n := len(g.rcv.points()); n != 1 {
 			t.Errorf("%d samples were sent after 250 ms; want 1", n)
 		}

@@ -439,16 +439,14 @@ func runPool(t *testing.T, cfg Config, f func(r *runningPool)) {
 
 // nextInterval lets one interval pass and returns the batches appended in it.
 func (r *runningPool) nextInterval() []string {
-	time.Sleep(10 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(10 * time.Second)
 	return r.sink.drainLines()
 }
 
 // nextBatch is like nextInterval, but returns the only batch, including the report series.
 func (r *runningPool) nextBatch(t *testing.T) record {
 	t.Helper()
-	time.Sleep(10 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(10 * time.Second)
 	b := r.sink.drainBatches()
 	if len(b) != 1 {
 		t.Fatalf("%d batches in an interval; want 1: %v", len(b), b)

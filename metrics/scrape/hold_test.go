@@ -105,8 +105,7 @@ func TestEveryHeldScrapeHasACopyInTheSink(t *testing.T) {
 		from := c.join("d")
 		sink := c.node("d").sink
 		count := func(at time.Duration) (copies, batches int) {
-			time.Sleep(time.Until(from.Add(at)))
-			synctest.Wait()
+			synctest.Sleep(time.Until(from.Add(at)))
 			sink.mu.Lock()
 			defer sink.mu.Unlock()
 			return sink.copies, len(sink.batches)
@@ -146,8 +145,7 @@ func TestHeldSamplesAreNeverLost(t *testing.T) {
 			}
 			from := c.join("d")
 			during(c)
-			time.Sleep(40 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(40 * time.Second)
 			d := c.all[3]
 			d.sink.mu.Lock()
 			defer d.sink.mu.Unlock()

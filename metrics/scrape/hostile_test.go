@@ -42,8 +42,7 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 				r.serveText("good:80", "x 1\n")
 				r.serve("a:80", h)
 				r.pool.SetTargets(makeTargets("a:80", "good:80"))
-				time.Sleep(30 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(30 * time.Second)
 				for _, s := range r.pool.Targets() {
 					switch {
 					case s.URL == "http://good:80/metrics" && s.Health != "up":
@@ -140,8 +139,7 @@ func TestStalledLargeBodiesDelayNoOther(t *testing.T) {
 			})
 		}
 		r.pool.SetTargets(makeTargets(addrs...))
-		time.Sleep(20 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(20 * time.Second)
 		for _, s := range r.pool.Targets() {
 			if (s.Health == "up") != strings.Contains(s.URL, "large0") {
 				t.Errorf("%s is %s: %s", s.URL, s.Health, s.Err)

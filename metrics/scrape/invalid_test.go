@@ -92,8 +92,7 @@ func TestNamesAreResolvedAgain(t *testing.T) {
 			before := len(r.conns)
 			r.mu.Unlock()
 			during(r)
-			time.Sleep(wait)
-			synctest.Wait()
+			synctest.Sleep(wait)
 			r.mu.Lock()
 			n = (len(r.conns) - before) / 2
 			r.mu.Unlock()

@@ -61,8 +61,7 @@ func (c *changingTarget) serve(w http.ResponseWriter, _ *http.Request) {
 
 // waitForError lets some slots pass, and returns the last error of the target on a host.
 func (r *runningPool) waitForError(host string, slots int) string {
-	time.Sleep(time.Duration(slots) * defaultConfig().Interval)
-	synctest.Wait()
+	synctest.Sleep(time.Duration(slots) * defaultConfig().Interval)
 	for _, s := range r.pool.Targets() {
 		if strings.Contains(s.URL, "//"+host) {
 			return s.Err

@@ -278,8 +278,7 @@ func TestSlowTargetDelaysNoOther(t *testing.T) {
 		}
 		r.serveText("a:80", "x 1\n")
 		r.pool.SetTargets(makeTargets(append(addrs, "a:80")...))
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		good := 0
 		for _, b := range r.sink.drainBatches() {
 			if slices.ContainsFunc(b.lines, func(l string) bool { return strings.HasPrefix(l, `{__name__="x"`) }) {

@@ -101,8 +101,7 @@ func TestStatusAndLogsHideSecrets(t *testing.T) {
 			labels.FromStrings("__address__", "http://me:hush7@a:80/metrics"), // is left out
 			labels.FromStrings("__address__", "b:80", "__param_password", "hush8"),
 		})
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		var reported []any
 		for _, x := range r.pool.Targets() {
 			found, _ := r.pool.Discovered(x.Key)

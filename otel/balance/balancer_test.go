@@ -199,8 +199,7 @@ func TestQueueOfFormerMemberIsRedirectedAfterRestart(t *testing.T) {
 		s.members.Set(Members{View: owner.NewView(owner.Member{Name: "10.0.0.2:4317"}, owner.Member{Name: "10.0.0.3:4317"})})
 		b, stop = s.startBalancer(t, dir)
 		defer stop()
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		if len(s.spans) != 20 {
 			t.Errorf("%d of 20 spans have arrived", len(s.spans))
 		}

@@ -21,8 +21,7 @@ func TestLoadIsEvenAgainWithinTenMinutesOfEachChange(t *testing.T) {
 		w.runDuring(t, func() {
 			node := 0
 			for change := range 144 {
-				time.Sleep(10 * time.Minute)
-				synctest.Wait()
+				synctest.Sleep(10 * time.Minute)
 				if worst := w.maxLoadRatio(); worst > 1.05 {
 					t.Errorf("ten minutes after change %d the busiest node has %.2f times the mean", change, worst)
 				}
@@ -47,8 +46,7 @@ func TestGrowingTargetsAreRebalancedRepeatedly(t *testing.T) {
 		w := newTestCluster(5, 1000, On)
 		w.runDuring(t, func() {
 			for i := range 4 * maxIneffectivePlans {
-				time.Sleep(10 * time.Minute)
-				synctest.Wait()
+				synctest.Sleep(10 * time.Minute)
 				if worst := w.maxLoadRatio(); worst > 1.05 {
 					t.Errorf("after %d targets have grown the busiest node has %.2f times the mean", i, worst)
 				}

@@ -30,8 +30,7 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 			o.Send("large", handover.Message{Kind: handover.Given, State: make([]byte, 200<<10)})
 		}
 		o.Send("one", handover.Message{Kind: handover.Failed})
-		time.Sleep(batchDelay)
-		synctest.Wait()
+		synctest.Sleep(batchDelay)
 		if got["many"] != 20_000 || payloads["many"] != 2 || got["large"] != 5 || payloads["large"] != 2 || payloads["one"] != 1 {
 			t.Errorf("sent %v in %v payloads", got, payloads)
 		}

@@ -114,8 +114,7 @@ func TestUnresponsivePeerDoesNotDelayOthers(t *testing.T) {
 		if w := a.out.countPackets(); w != laneLen {
 			t.Errorf("%d packets wait, want %d", w, laneLen)
 		}
-		time.Sleep(2*sendTimeout + time.Second)
-		synctest.Wait()
+		synctest.Sleep(2*sendTimeout + time.Second)
 		if len(a.out.byPeer) != 0 {
 			t.Error("the silent peer's worker is still running")
 		}

@@ -15,8 +15,7 @@ func TestUnusedEntriesExpire(t *testing.T) {
 		c := New[int, int](1000, 1000).WithExpiry(Period, &mu)
 		f := func(pause time.Duration, want int) {
 			t.Helper()
-			time.Sleep(pause)
-			synctest.Wait()
+			synctest.Sleep(pause)
 
 			mu.Lock()
 			defer mu.Unlock()

@@ -93,8 +93,7 @@ func runFleet(t *testing.T, test func(*testing.T, *fleet)) {
 
 // wait lets virtual time pass.
 func (f *fleet) wait(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (f *fleet) listNodes() []string {

@@ -153,8 +153,7 @@ func (c *fakeCluster) setList(names string, digest owner.SetDigest, count int) {
 // checkAfter fails the test unless node a stands aside for that fault after d.
 func (c *fakeCluster) checkAfter(t *testing.T, d time.Duration, want roster.Fault) {
 	t.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	if got := c.nodes[0].Self().Aside; got != want {
 		t.Errorf("fault is %s, want %s; %s", got, want, c.nodes[0].monitor.Problem())
 	}

@@ -120,6 +120,5 @@ func (f *fixture) expect(shard Shard, part string) {
 
 // advanceTime lets virtual time pass, and waits until all goroutines are idle.
 func advanceTime(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }

@@ -236,8 +236,7 @@ func (f *fleet) check(metric, want string) {
 
 // wait advances the virtual time.
 func (f *fleet) wait(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // startAlone returns a single node whose shards run, a second after a write.

@@ -57,8 +57,7 @@ func playHistory(t *testing.T, a arguments, r *rand.Rand) {
 			}
 			c.routeSpans(c.findReceiver(trace, time.Duration(r.IntN(steps+1))*step), trace, name)
 		}
-		time.Sleep(step)
-		synctest.Wait()
+		synctest.Sleep(step)
 	}
 	time.Sleep(4 * decisionWait)
 	c.requireReceived(want...)

@@ -10,8 +10,7 @@ func TestIdleWindowIsFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w slidingWindow[string]
 		w.add(time.Now(), "a", 1, Amount{Count: 1})
-		time.Sleep(windowSpan)
-		synctest.Wait()
+		synctest.Sleep(windowSpan)
 
 		if len(w.buckets) != 0 {
 			t.Errorf("%d buckets remain", len(w.buckets))

@@ -163,8 +163,7 @@ func TestRefreshesAreRateLimited(t *testing.T) {
 			_, _ = b.Lookup(translate.Ref{Name: fmt.Sprint(i)})
 		}
 		synctest.Wait()
-		time.Sleep(2*n*refreshSpacing + time.Second)
-		synctest.Wait()
+		synctest.Sleep(2*n*refreshSpacing + time.Second)
 		if s.requests < 2*n || s.requests > 4*n {
 			t.Errorf("%d references caused %d requests in two refresh intervals", n, s.requests)
 		}
