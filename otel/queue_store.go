@@ -122,14 +122,14 @@ func (s *Store) Run(ctx context.Context) error {
 func (s *Store) newInput() Input {
 	return Input{
 		Validated: s.appendRequest,
-		Metrics:   encodeFor(s, wire.Metrics, (&pmetric.ProtoMarshaler{}).MarshalMetrics),
-		Logs:      encodeFor(s, wire.Logs, (&plog.ProtoMarshaler{}).MarshalLogs),
-		Traces:    encodeFor(s, wire.Traces, (&ptrace.ProtoMarshaler{}).MarshalTraces),
+		Metrics:   s.encodeFor(wire.Metrics, (&pmetric.ProtoMarshaler{}).MarshalMetrics),
+		Logs:      s.encodeFor(wire.Logs, (&plog.ProtoMarshaler{}).MarshalLogs),
+		Traces:    s.encodeFor(wire.Traces, (&ptrace.ProtoMarshaler{}).MarshalTraces),
 	}
 }
 
 // encodeFor returns a function that encodes data with valid UTF-8, and appends it to s.
-func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, error)) func(context.Context, D) error {
+func (s *Store) encodeFor[D any](signal wire.Signal, marshal func(D) ([]byte, error)) func(context.Context, D) error {
 	return func(ctx context.Context, data D) error {
 		body, err := marshal(data)
 		if err != nil {

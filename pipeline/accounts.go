@@ -28,7 +28,7 @@ func (st *store) listLedgers(only string) iter.Seq2[string, *accounting.Ledger] 
 			}
 
 			ledger := n.inst.flow.Ledger()
-			if a, ok := findComponentAs[component.Accountant](st, n.id); ok {
+			if a, ok := st.findComponentAs[component.Accountant](n.id); ok {
 				ledger.SetCopies(a.ListCounts())
 			}
 			if !yield(n.id, ledger) {
@@ -79,7 +79,7 @@ func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) 
 
 // IsRelay reports whether a component sends its items to the nodes of its own cluster.
 func (p *Pipeline) IsRelay(id string) bool {
-	relay, ok := findComponentAs[component.Relay](p.store, id)
+	relay, ok := p.store.findComponentAs[component.Relay](id)
 	return ok && relay.SendsToCluster()
 }
 

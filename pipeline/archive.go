@@ -34,11 +34,11 @@ func (st *store) updateArchive(now time.Time) accounting.Archive {
 	for inst, running := range removed {
 		hasStopped := inst.waitForExit(0) // comes first, so that the counts are final
 		ledger := inst.flow.Ledger()
-		if a, ok := component.As[component.Accountant](running); ok {
+		if a, ok := running.As[component.Accountant](); ok {
 			ledger.SetCopies(a.ListCounts())
 		}
 
-		relay, ok := component.As[component.Relay](running)
+		relay, ok := running.As[component.Relay]()
 		isRelay := ok && relay.SendsToCluster()
 		sum = sum.Plus(ledger, isRelay, now)
 		if hasStopped {

@@ -59,7 +59,7 @@ func (t *tree) notifyInserted() {
 			continue
 		}
 
-		if c, ok := component.As[component.Insertable](n.inst.running); ok {
+		if c, ok := n.inst.running.As[component.Insertable](); ok {
 			c.NoteInserted()
 		}
 	}

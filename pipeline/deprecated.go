@@ -19,9 +19,9 @@ func (c *Config) applyDeprecated() {
 // Powers is the former name of ComponentsAs.
 //
 // Deprecated: Use [ComponentsAs].
-func Powers[T any](p *Pipeline) iter.Seq2[string, T] { return ComponentsAs[T](p) }
+func Powers[T any](p *Pipeline) iter.Seq2[string, T] { return p.ComponentsAs[T]() }
 
 // PowerOf is the former name of ComponentAs.
 //
 // Deprecated: Use [ComponentAs].
-func PowerOf[T any](p *Pipeline, id string) (T, bool) { return ComponentAs[T](p, id) }
+func PowerOf[T any](p *Pipeline, id string) (T, bool) { return p.ComponentAs[T](id) }

@@ -45,7 +45,7 @@ func (st *store) recordLedgers(now time.Time) {
 	intervals := map[string]time.Duration{}
 	var longest time.Duration
 	for id := range ledgers {
-		if lister, ok := findComponentAs[component.Lister](st, id); ok {
+		if lister, ok := st.findComponentAs[component.Lister](id); ok {
 			intervals[id] = lister.Census().Interval
 			longest = max(longest, intervals[id])
 		}

@@ -17,10 +17,10 @@ import (
 
 // ComponentsAs yields the built components that implement T, such as component.Scraper, with their IDs,
 // in evaluation order.
-func ComponentsAs[T any](p *Pipeline) iter.Seq2[string, T] {
+func (p *Pipeline) ComponentsAs[T any]() iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		for _, n := range p.store.currentTree().listComponents() {
-			typed, ok := findComponentAs[T](p.store, n.id)
+			typed, ok := p.store.findComponentAs[T](n.id)
 			if ok && !yield(n.id, typed) {
 				return
 			}
@@ -29,16 +29,16 @@ func ComponentsAs[T any](p *Pipeline) iter.Seq2[string, T] {
 }
 
 // ComponentAs returns the component with the given ID as a T, if it implements T.
-func ComponentAs[T any](p *Pipeline, id string) (T, bool) { return findComponentAs[T](p.store, id) }
+func (p *Pipeline) ComponentAs[T any](id string) (T, bool) { return p.store.findComponentAs[T](id) }
 
 // findComponentAs implements ComponentAs.
-func findComponentAs[T any](st *store, id string) (T, bool) {
+func (st *store) findComponentAs[T any](id string) (T, bool) {
 	r, _, ok := st.findRunning(id)
 	if !ok {
 		var none T
 		return none, false
 	}
-	return component.As[T](r)
+	return r.As[T]()
 }
 
 // FindKind returns the component type that an ID names, or the zero Kind if it is not built in. The

@@ -247,7 +247,7 @@ func (p *Pipeline) Answer(ctx context.Context, id, from string, request []byte) 
 	}
 
 	r, supervisor, _ := p.store.findRunning(id)
-	answerer, ok := component.As[component.Answerer](r)
+	answerer, ok := r.As[component.Answerer]()
 	if !ok {
 		return nil, fmt.Errorf("the component %.100q does not accept requests now", id)
 	}

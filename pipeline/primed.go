@@ -3,7 +3,6 @@ package pipeline
 import (
 	"slices"
 
-	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -67,7 +66,7 @@ func (st *store) awaitsDiscovery(n *node, visited map[*node]bool) bool {
 	visited[n] = true
 
 	if r, _, isBuilt := st.findRunning(n.id); isBuilt {
-		if d, ok := component.As[interface{ HasFoundAll() bool }](r); ok && !d.HasFoundAll() {
+		if d, ok := r.As[interface{ HasFoundAll() bool }](); ok && !d.HasFoundAll() {
 			return true
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -118,7 +117,7 @@ func (st *store) haveReceiversListened() bool {
 		if !isBuilt {
 			return false
 		}
-		if l, ok := component.As[interface{ HasListened() bool }](r); ok && !l.HasListened() {
+		if l, ok := r.As[interface{ HasListened() bool }](); ok && !l.HasListened() {
 			return false
 		}
 	}

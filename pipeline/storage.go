@@ -52,7 +52,7 @@ func (p *Pipeline) LockStorage(f func(StorageUsers)) {
 // listCheckouts omits unhealthy imports, whose modules may still use the files of an earlier revision.
 func (p *Pipeline) listCheckouts() map[string]string {
 	checkouts := map[string]string{}
-	for id, g := range ComponentsAs[*gitImport](p) {
+	for id, g := range p.ComponentsAs[*gitImport]() {
 		if state, _ := p.Component(id); state.Health.State == component.Healthy {
 			checkouts[id] = filepath.Base(g.checkout.Load().files.Dir)
 		}

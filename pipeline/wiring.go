@@ -209,11 +209,11 @@ func (st *store) hasQuietInputs(id string) bool {
 	if st.hasPartialTargets(id) {
 		return true
 	}
-	if lister, ok := findComponentAs[component.Lister](st, id); ok {
+	if lister, ok := st.findComponentAs[component.Lister](id); ok {
 		return lister.Census().Count > 0
 	}
 
-	reader, ok := findComponentAs[component.Reader](st, id)
+	reader, ok := st.findComponentAs[component.Reader](id)
 	if !ok {
 		return false
 	}

@@ -153,7 +153,7 @@ rule {
 	expectMetric(out, fmt.Sprintf("pyroscope_write_sent_profiles_total{endpoint=%q} 1", srv.URL))
 	expectMetric(rules, "pyroscope_relabel_profiles_dropped 1")
 	expectMetric(in, `pyroscope_receive_http_request_duration_seconds_count{method="POST",route="ingest",status_code="200",ws="false"} 2`)
-	if d, ok := component.As[component.Deliverer](out.Running); !ok || d.Endpoints()[0].Units() != "profiles" {
+	if d, ok := out.Running.As[component.Deliverer](); !ok || d.Endpoints()[0].Units() != "profiles" {
 		t.Error("the endpoint is not on the page of endpoints")
 	}
 }

@@ -56,10 +56,11 @@ func (s Metrics) compile(b *builder) error {
 	}
 
 	var err error
-	d := getSharedState(b, func() (d *metricsStage) {
+	d := b.getSharedState(func() (d *metricsStage) {
 		d, err = s.newStage(b)
 		return d
 	})
+
 	b.addStep(d)
 	return err
 }

@@ -97,10 +97,11 @@ func (p GeoIP) compile(b *builder) error {
 	}
 
 	if b.p != nil {
-		d.db = getSharedState(b, func() (db *maxminddb.Reader) {
+		d.db = b.getSharedState(func() (db *maxminddb.Reader) {
 			db, err = maxminddb.Open(p.DB)
 			return db
 		})
+
 		if err != nil {
 			return fmt.Errorf("stage.geoip: open db: %w", err)
 		}

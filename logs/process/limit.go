@@ -34,7 +34,7 @@ func (l Limit) compile(b *builder) error {
 	case l.ByLabelName != "" && !l.Drop:
 		return fmt.Errorf("by_label_name needs drop = true: lines with another %s would wait as well", l.ByLabelName)
 	case l.ByLabelName == "":
-		b.addStep(getSharedState(b, func() *limitStage {
+		b.addStep(b.getSharedState(func() *limitStage {
 			return &limitStage{
 				dropCounter: b.newDropCounter(reasonRateLimit),
 				drops:       l.Drop,
@@ -44,7 +44,7 @@ func (l Limit) compile(b *builder) error {
 		return nil
 	}
 
-	b.addStep(getSharedState(b, func() *labelLimitStage {
+	b.addStep(b.getSharedState(func() *labelLimitStage {
 		capacity := 2 * max(minDistinctLabels, l.MaxDistinctLabels)
 		d := &labelLimitStage{
 			dropCounter: b.newDropCounter(reasonRateLimit),

@@ -202,7 +202,7 @@ const (
 
 // getSharedState returns the state that a stage keeps between lines. A main program creates it and
 // its tracing program shares it, because a line passes through only one of the two.
-func getSharedState[T any](b *builder, create func() T) T {
+func (b *builder) getSharedState[T any](create func() T) T {
 	if b.main != b.program {
 		known := b.main.stageStates[len(b.stageStates)].(T)
 		b.stageStates = append(b.stageStates, known)

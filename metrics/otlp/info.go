@@ -53,15 +53,15 @@ func (r *timeRange) addTime(t pcommon.Timestamp) {
 func (r *timeRange) addMetric(m pmetric.Metric) {
 	switch m.Type() {
 	case pmetric.MetricTypeGauge:
-		addPoints(r, m.Gauge().DataPoints())
+		r.addPoints(m.Gauge().DataPoints())
 	case pmetric.MetricTypeSum:
-		addPoints(r, m.Sum().DataPoints())
+		r.addPoints(m.Sum().DataPoints())
 	case pmetric.MetricTypeHistogram:
-		addPoints(r, m.Histogram().DataPoints())
+		r.addPoints(m.Histogram().DataPoints())
 	case pmetric.MetricTypeExponentialHistogram:
-		addPoints(r, m.ExponentialHistogram().DataPoints())
+		r.addPoints(m.ExponentialHistogram().DataPoints())
 	case pmetric.MetricTypeSummary:
-		addPoints(r, m.Summary().DataPoints())
+		r.addPoints(m.Summary().DataPoints())
 	}
 }
 
@@ -70,7 +70,7 @@ type pointSlice[P timestampedPoint] interface {
 	At(int) P
 }
 
-func addPoints[P timestampedPoint](r *timeRange, points pointSlice[P]) {
+func (r *timeRange) addPoints[P timestampedPoint](points pointSlice[P]) {
 	for i := range points.Len() {
 		r.addTime(points.At(i).Timestamp())
 	}

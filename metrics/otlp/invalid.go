@@ -30,15 +30,15 @@ func removeInvalid(metrics pmetric.Metrics) error {
 		f.metric = m.Name()
 		switch m.Type() {
 		case pmetric.MetricTypeGauge:
-			removePoints(&f, m.Gauge().DataPoints().RemoveIf)
+			f.removePoints(m.Gauge().DataPoints().RemoveIf)
 		case pmetric.MetricTypeSum:
-			removePoints(&f, m.Sum().DataPoints().RemoveIf)
+			f.removePoints(m.Sum().DataPoints().RemoveIf)
 		case pmetric.MetricTypeHistogram:
-			removePoints(&f, m.Histogram().DataPoints().RemoveIf)
+			f.removePoints(m.Histogram().DataPoints().RemoveIf)
 		case pmetric.MetricTypeExponentialHistogram:
-			removePoints(&f, m.ExponentialHistogram().DataPoints().RemoveIf)
+			f.removePoints(m.ExponentialHistogram().DataPoints().RemoveIf)
 		case pmetric.MetricTypeSummary:
-			removePoints(&f, m.Summary().DataPoints().RemoveIf)
+			f.removePoints(m.Summary().DataPoints().RemoveIf)
 		}
 	}
 	return f.err
@@ -58,7 +58,7 @@ func (f *invalidItemFilter) recordErrorf(format string, args ...any) {
 
 type attributed interface{ Attributes() pcommon.Map }
 
-func removePoints[P attributed](f *invalidItemFilter, removeIf func(func(P) bool)) {
+func (f *invalidItemFilter) removePoints[P attributed](removeIf func(func(P) bool)) {
 	removeIf(func(p P) bool { return !f.checkPoint(p) })
 }
 

@@ -78,15 +78,17 @@ func summaryObjectives() map[float64]float64 {
 // targets, and invalid counts the targets that are left out.
 func newMetrics(r prometheus.Registerer, owned, shared, invalid func() float64) (*metrics, error) {
 	f := &metricFactory{registry: r}
-	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	f.registerMetric(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "prometheus_scrape_targets_gauge",
 		Help: "Number of targets this component is configured to scrape.",
 	}, owned))
-	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+
+	f.registerMetric(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_scrape_slots_shared_per_second",
 		Help: "Scheduled scrapes per second of all targets that the nodes share, whichever node makes them; 0 while this node shares none.",
 	}, shared))
-	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+
+	f.registerMetric(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_scrape_targets_left_out",
 		Help: "Targets that were found but are not scraped because their labels are wrong.",
 	}, invalid))
@@ -190,7 +192,7 @@ type metricFactory struct {
 }
 
 // registerMetric registers m and returns it.
-func registerMetric[M prometheus.Collector](f *metricFactory, m M) M {
+func (f *metricFactory) registerMetric[M prometheus.Collector](m M) M {
 	if f.registry != nil && f.err == nil {
 		f.err = f.registry.Register(m)
 	}
@@ -198,28 +200,28 @@ func registerMetric[M prometheus.Collector](f *metricFactory, m M) M {
 }
 
 func (f *metricFactory) newCounter(name, help string) prometheus.Counter {
-	return registerMetric(f, prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help}))
+	return f.registerMetric(prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help}))
 }
 
 func (f *metricFactory) newHistogram(name, help string, buckets []float64) prometheus.Histogram {
 	opts := prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}
-	return registerMetric(f, prometheus.NewHistogram(opts))
+	return f.registerMetric(prometheus.NewHistogram(opts))
 }
 
 func (f *metricFactory) newCounterVec(name, help string, label ...string) *prometheus.CounterVec {
-	return registerMetric(f, prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, label))
+	return f.registerMetric(prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, label))
 }
 
 func (f *metricFactory) newGaugeVec(name, help string, label ...string) *prometheus.GaugeVec {
-	return registerMetric(f, prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, label))
+	return f.registerMetric(prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, label))
 }
 
 func (f *metricFactory) newSummaryVec(name, help string, label ...string) *prometheus.SummaryVec {
 	opts := prometheus.SummaryOpts{Name: name, Help: help, Objectives: summaryObjectives()}
-	return registerMetric(f, prometheus.NewSummaryVec(opts, label))
+	return f.registerMetric(prometheus.NewSummaryVec(opts, label))
 }
 
 func (f *metricFactory) newHistogramVec(name, help string, label ...string) *prometheus.HistogramVec {
 	opts := prometheus.HistogramOpts{Name: name, Help: help, Buckets: []float64{.01, .1, 1, 10}}
-	return registerMetric(f, prometheus.NewHistogramVec(opts, label))
+	return f.registerMetric(prometheus.NewHistogramVec(opts, label))
 }

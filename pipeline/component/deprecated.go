@@ -29,4 +29,4 @@ type Loser = LossReporter
 // Power is the former name of As.
 //
 // Deprecated: Use [As].
-func Power[T any](r Running) (T, bool) { return As[T](r) }
+func Power[T any](r Running) (T, bool) { return r.As[T]() }

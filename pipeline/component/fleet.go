@@ -95,7 +95,7 @@ type (
 )
 
 // As returns the instance as a T, such as a Scraper, if it implements T.
-func As[T any](r Running) (T, bool) {
+func (r Running) As[T any]() (T, bool) {
 	t, ok := r.instance.(T)
 	return t, ok
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -39,7 +38,7 @@ type ruleCount struct {
 // relabellerIDs returns the IDs of components whose rules may drop targets.
 func (u *UI) relabellerIDs() []string {
 	var ids []string
-	for id := range pipeline.ComponentsAs[component.Relabeller](u.cfg.Pipeline) {
+	for id := range u.cfg.Pipeline.ComponentsAs[component.Relabeller]() {
 		ids = append(ids, id)
 	}
 	return ids
@@ -55,7 +54,7 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 	}
 
 	var traces []status.Relabelling
-	if relabeller, ok := pipeline.ComponentAs[component.Relabeller](u.cfg.Pipeline, id); ok {
+	if relabeller, ok := u.cfg.Pipeline.ComponentAs[component.Relabeller](id); ok {
 		// Traces are computed for each request, and only for dropped targets.
 		traces = relabeller.Explain(func(_, after telemetry.Labels) bool { return after.IsEmpty() })
 	} else if id != "" {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -83,7 +82,7 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 	}
 
 	count := 0
-	for _, relabeller := range pipeline.ComponentsAs[component.Relabeller](u.cfg.Pipeline) {
+	for _, relabeller := range u.cfg.Pipeline.ComponentsAs[component.Relabeller]() {
 		found.Targets = append(found.Targets, relabeller.Explain(func(before, after telemetry.Labels) bool {
 			if !after.IsEmpty() || !matches(status.HideLabels(before)) {
 				return false

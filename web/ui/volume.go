@@ -11,7 +11,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -31,7 +30,7 @@ func (u *UI) volumeModel(r *http.Request) (any, error) {
 	}
 
 	var writers []string
-	for id := range pipeline.ComponentsAs[component.VolumeSource](u.cfg.Pipeline) {
+	for id := range u.cfg.Pipeline.ComponentsAs[component.VolumeSource]() {
 		writers = append(writers, id)
 	}
 

@@ -11,7 +11,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -44,14 +43,14 @@ func (inv *inventory) describeDiscovery(configHash string) aside.Report {
 		r.Lists[census.Component] = aside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
 	}
 
-	for id, h := range pipeline.ComponentsAs[interface{ Health() component.Health }](inv.pipeline) {
+	for id, h := range inv.pipeline.ComponentsAs[interface{ Health() component.Health }]() {
 		discovers := inv.pipeline.FindKind(id).Traits.Has(trait.Discovers)
 		if discovers && h.Health().State == component.Unhealthy {
 			r.Failing = append(r.Failing, id)
 		}
 	}
 
-	for _, d := range pipeline.ComponentsAs[interface{ RefreshInterval() time.Duration }](inv.pipeline) {
+	for _, d := range inv.pipeline.ComponentsAs[interface{ RefreshInterval() time.Duration }]() {
 		r.Refresh = max(r.Refresh, d.RefreshInterval())
 	}
 	return r
@@ -110,7 +109,7 @@ func (inv *inventory) tryTarget(ctx context.Context, id string, key owner.Key) s
 }
 
 func (inv *inventory) newProbe(id string, key owner.Key) (*probe.Target, error) {
-	if prober, ok := pipeline.ComponentAs[component.Prober](inv.pipeline, id); ok {
+	if prober, ok := inv.pipeline.ComponentAs[component.Prober](id); ok {
 		if p := prober.NewProbe(key); p != nil {
 			return p, nil
 		}

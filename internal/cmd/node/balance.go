@@ -7,7 +7,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/fleet/scale"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -72,7 +71,7 @@ func (m *clusterMember) listBalancePeers() (list []advice.Peer) {
 // describeKey returns a display name for the target, log or host with the given key, and the unit
 // of its data.
 func (inv *inventory) describeKey(key owner.Key) (name, unit string) {
-	for _, n := range pipeline.ComponentsAs[component.Namer](inv.pipeline) {
+	for _, n := range inv.pipeline.ComponentsAs[component.Namer]() {
 		if name := n.NameOf(key); name != "" {
 			return "the log of " + name, status.Lines
 		}

@@ -25,7 +25,7 @@ type inventory struct {
 // listTargets returns the targets of all components.
 func (inv *inventory) listTargets() []status.Target {
 	var list []status.Target
-	for id, s := range pipeline.ComponentsAs[component.Scraper](inv.pipeline) {
+	for id, s := range inv.pipeline.ComponentsAs[component.Scraper]() {
 		from := len(list)
 		list = append(list, s.Targets()...)
 		for i := range list[from:] {
@@ -37,7 +37,7 @@ func (inv *inventory) listTargets() []status.Target {
 
 // yieldSummaries yields the targets of all components, in short where a component offers that.
 func (inv *inventory) yieldSummaries(yield func(status.Target) bool) {
-	for id, s := range pipeline.ComponentsAs[component.Scraper](inv.pipeline) {
+	for id, s := range inv.pipeline.ComponentsAs[component.Scraper]() {
 		var targets iter.Seq[status.Target]
 		if summarizer, ok := s.(component.Summarizer); ok {
 			targets = summarizer.Summaries
@@ -57,7 +57,7 @@ func (inv *inventory) yieldSummaries(yield func(status.Target) bool) {
 // listCensuses returns a summary of the targets of each component.
 func (inv *inventory) listCensuses() []status.Census {
 	var list []status.Census
-	for id, s := range pipeline.ComponentsAs[component.Scraper](inv.pipeline) {
+	for id, s := range inv.pipeline.ComponentsAs[component.Scraper]() {
 		census := s.Census()
 		census.Component = id
 		list = append(list, census)
@@ -68,7 +68,7 @@ func (inv *inventory) listCensuses() []status.Census {
 // listSharedCensuses returns the censuses of the components that share targets or logs,
 // except where the lists differ by design.
 func (inv *inventory) listSharedCensuses() (list []status.Census) {
-	for id, l := range pipeline.ComponentsAs[component.Lister](inv.pipeline) {
+	for id, l := range inv.pipeline.ComponentsAs[component.Lister]() {
 		if census := l.Census(); census.Clustered && !inv.hasPartialTargets(id) {
 			census.Component = id
 			list = append(list, census)
@@ -79,7 +79,7 @@ func (inv *inventory) listSharedCensuses() (list []status.Census) {
 
 // listFingerprints returns the fingerprints of the unshared targets of all components.
 func (inv *inventory) listFingerprints() (sets []fingerprint.Set) {
-	for id, s := range pipeline.ComponentsAs[fingerprint.Source](inv.pipeline) {
+	for id, s := range inv.pipeline.ComponentsAs[fingerprint.Source]() {
 		sets = append(sets, fingerprint.Collect(id, s.ListUnshared())...)
 	}
 	return sets
@@ -97,7 +97,7 @@ func (inv *inventory) countSlots(l *report.Load) {
 // listCosts returns the costs of the targets of all components.
 func (inv *inventory) listCosts() []status.Cost {
 	var list []status.Cost
-	for _, w := range pipeline.ComponentsAs[component.Weigher](inv.pipeline) {
+	for _, w := range inv.pipeline.ComponentsAs[component.Weigher]() {
 		list = append(list, w.Costs()...)
 	}
 	return list
@@ -105,7 +105,7 @@ func (inv *inventory) listCosts() []status.Cost {
 
 // listScrapes returns the recent scrapes of a target by this node.
 func (inv *inventory) listScrapes(id string, key owner.Key) []status.Scrape {
-	s, ok := pipeline.ComponentAs[component.Scraper](inv.pipeline, id)
+	s, ok := inv.pipeline.ComponentAs[component.Scraper](id)
 	if !ok {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (inv *inventory) listScrapes(id string, key owner.Key) []status.Scrape {
 
 // findDiscoveredLabels returns the labels with which a target was discovered.
 func (inv *inventory) findDiscoveredLabels(id string, key owner.Key) (telemetry.Labels, bool) {
-	s, ok := pipeline.ComponentAs[component.Scraper](inv.pipeline, id)
+	s, ok := inv.pipeline.ComponentAs[component.Scraper](id)
 	if !ok {
 		return telemetry.Labels{}, false
 	}
@@ -123,7 +123,7 @@ func (inv *inventory) findDiscoveredLabels(id string, key owner.Key) (telemetry.
 
 // listOrigins returns the discovered labels of the targets that wanted selects.
 func (inv *inventory) listOrigins(id string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
-	s, ok := pipeline.ComponentAs[component.Scraper](inv.pipeline, id)
+	s, ok := inv.pipeline.ComponentAs[component.Scraper](id)
 	if !ok {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (inv *inventory) listOrigins(id string, wanted func(owner.Key) bool) map[ow
 // explainRelabelling traces the selected targets through the relabelling rules of all components.
 func (inv *inventory) explainRelabelling(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var list []status.Relabelling
-	for _, r := range pipeline.ComponentsAs[component.Relabeller](inv.pipeline) {
+	for _, r := range inv.pipeline.ComponentsAs[component.Relabeller]() {
 		list = append(list, r.Explain(wanted)...)
 	}
 	return list
@@ -141,7 +141,7 @@ func (inv *inventory) explainRelabelling(wanted func(before, after telemetry.Lab
 
 // hasPartialTargets reports whether a component is configured to list only a part of the targets.
 func (inv *inventory) hasPartialTargets(id string) bool {
-	sharer, ok := pipeline.ComponentAs[component.DiscoverySharer](inv.pipeline, id)
+	sharer, ok := inv.pipeline.ComponentAs[component.DiscoverySharer](id)
 	if ok && sharer.SharesDiscovery() {
 		return true
 	}
@@ -151,7 +151,7 @@ func (inv *inventory) hasPartialTargets(id string) bool {
 // listLogSources returns the log sources of all components.
 func (inv *inventory) listLogSources() []status.Source {
 	var list []status.Source
-	for id, r := range pipeline.ComponentsAs[component.Reader](inv.pipeline) {
+	for id, r := range inv.pipeline.ComponentsAs[component.Reader]() {
 		from := len(list)
 		list = append(list, r.Sources()...)
 		for i := range list[from:] {
@@ -162,7 +162,7 @@ func (inv *inventory) listLogSources() []status.Source {
 }
 
 func (inv *inventory) readsLogs() bool {
-	for range pipeline.ComponentsAs[component.Reader](inv.pipeline) {
+	for range inv.pipeline.ComponentsAs[component.Reader]() {
 		return true
 	}
 	return false
@@ -171,7 +171,7 @@ func (inv *inventory) readsLogs() bool {
 // listLosses returns the counts of dropped log lines of all components.
 func (inv *inventory) listLosses() []status.Loss {
 	var list []status.Loss
-	for id, l := range pipeline.ComponentsAs[component.LossReporter](inv.pipeline) {
+	for id, l := range inv.pipeline.ComponentsAs[component.LossReporter]() {
 		for _, loss := range l.Losses() {
 			loss.Component = id
 			list = append(list, loss)
@@ -182,7 +182,7 @@ func (inv *inventory) listLosses() []status.Loss {
 
 // addVolume adds the data that a component sends to b, or that of all components.
 func (inv *inventory) addVolume(b *volume.Builder, only string) {
-	for id, source := range pipeline.ComponentsAs[component.VolumeSource](inv.pipeline) {
+	for id, source := range inv.pipeline.ComponentsAs[component.VolumeSource]() {
 		if only == "" || only == id {
 			source.AddVolume(b)
 		}
@@ -192,7 +192,7 @@ func (inv *inventory) addVolume(b *volume.Builder, only string) {
 // listSnapshots yields the active series of a component, or of all components.
 func (inv *inventory) listSnapshots(only string) iter.Seq2[string, volume.Snapshot] {
 	return func(yield func(string, volume.Snapshot) bool) {
-		for id, source := range pipeline.ComponentsAs[component.SeriesSource](inv.pipeline) {
+		for id, source := range inv.pipeline.ComponentsAs[component.SeriesSource]() {
 			if only != "" && only != id {
 				continue
 			}
@@ -218,7 +218,7 @@ func (inv *inventory) sampleSeries(limit int) (samples []volume.Sample) {
 // listEndpoints returns the delivery endpoints of all components.
 func (inv *inventory) listEndpoints() []status.Endpoint {
 	list := []status.Endpoint{}
-	for id, d := range pipeline.ComponentsAs[component.Deliverer](inv.pipeline) {
+	for id, d := range inv.pipeline.ComponentsAs[component.Deliverer]() {
 		for _, e := range d.Endpoints() {
 			e.Component = id
 			list = append(list, e)
@@ -230,7 +230,7 @@ func (inv *inventory) listEndpoints() []status.Endpoint {
 // listHistories returns the last hour of all endpoints.
 func (inv *inventory) listHistories() []report.History {
 	list := []report.History{}
-	for id, d := range pipeline.ComponentsAs[component.Deliverer](inv.pipeline) {
+	for id, d := range inv.pipeline.ComponentsAs[component.Deliverer]() {
 		for _, e := range d.Endpoints() {
 			list = append(list, report.History{Component: id, Endpoint: e.Name, Points: d.History(e.Name)})
 		}

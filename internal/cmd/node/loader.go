@@ -81,7 +81,7 @@ func (l *configLoader) load(read func() configfile.Snapshot) (err error) {
 
 	l.sources = sources
 	l.onLoad(sources)
-	for _, r := range pipeline.ComponentsAs[component.Renewer](l.pipeline) {
+	for _, r := range l.pipeline.ComponentsAs[component.Renewer]() {
 		r.Renew()
 	}
 

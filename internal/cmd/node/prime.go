@@ -10,7 +10,6 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/pipeline"
 )
 
 const (
@@ -155,13 +154,13 @@ func (m *clusterMember) mayStopWaiting(ids []string) bool {
 // lacksOnlyTargets reports whether all discovery has finished, and the components with these IDs
 // are not primed only because their lists of targets are empty.
 func (m *clusterMember) lacksOnlyTargets(ids []string) bool {
-	for _, d := range pipeline.ComponentsAs[discoverer](m.inventory.pipeline) {
+	for _, d := range m.inventory.pipeline.ComponentsAs[discoverer]() {
 		if !d.HasFoundAll() {
 			return false
 		}
 	}
 
-	readers := maps.Collect(pipeline.ComponentsAs[targetReader](m.inventory.pipeline))
+	readers := maps.Collect(m.inventory.pipeline.ComponentsAs[targetReader]())
 	hasOtherReason := func(id string) bool { return readers[id] == nil || !readers[id].AwaitsTargets() }
 	return !slices.ContainsFunc(ids, hasOtherReason)
 }

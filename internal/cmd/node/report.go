@@ -16,7 +16,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web"
@@ -272,7 +271,7 @@ func (inv *inventory) listConditions() []condition.Condition {
 		}
 	}
 
-	for id, c := range pipeline.ComponentsAs[component.Noter](inv.pipeline) {
+	for id, c := range inv.pipeline.ComponentsAs[component.Noter]() {
 		for _, note := range c.Notes() {
 			list = append(list, condition.Condition{Code: condition.Remark, Component: id, Detail: note})
 		}

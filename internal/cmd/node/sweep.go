@@ -36,7 +36,7 @@ func (inv *inventory) listClaims(users pipeline.StorageUsers) sweep.Claims {
 
 	for _, id := range users.Components {
 		// An OpenTelemetry exporter sends all queues in its directory, regardless of its URL.
-		writer, isWriter := pipeline.ComponentAs[component.Deliverer](inv.pipeline, id)
+		writer, isWriter := inv.pipeline.ComponentAs[component.Deliverer](id)
 		if !isWriter || inv.pipeline.FindKind(id).Data == live.OpenTelemetry {
 			claims.Add(id, sweep.Whole)
 			continue

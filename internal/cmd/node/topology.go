@@ -11,7 +11,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/cmd/build"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -57,7 +56,7 @@ func (m *clusterMember) publishSharing(ctx context.Context) {
 
 // describeFault returns why this node must not get loans, or "".
 func (m *clusterMember) describeFault() string {
-	for id, d := range pipeline.ComponentsAs[component.SharedDiscoverer](m.inventory.pipeline) {
+	for id, d := range m.inventory.pipeline.ComponentsAs[component.SharedDiscoverer]() {
 		if s := d.SharingStatus(); s.IsUnfit {
 			return fmt.Sprintf("%s cannot list the pods of further hosts: %v", id, s.Err)
 		}
@@ -70,7 +69,7 @@ func (m *clusterMember) listUnlistedHosts() (hosts []string) {
 	view := m.node.View().Load()
 	now := time.Now().Round(0)
 
-	for _, d := range pipeline.ComponentsAs[component.SharedDiscoverer](m.inventory.pipeline) {
+	for _, d := range m.inventory.pipeline.ComponentsAs[component.SharedDiscoverer]() {
 		for _, host := range d.SharingStatus().Unlisted {
 			hostOwner, ok := view.OwnerOf(owner.HostSpot(host), now)
 			if ok && hostOwner.Name == m.cfg.Node.Name && !hostOwner.Peer {

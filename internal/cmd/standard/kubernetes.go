@@ -7,7 +7,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/fleet/lookup/clouds"
 	"github.com/divvy-collector/divvy/internal/kube/topology"
 	"github.com/divvy-collector/divvy/kube"
-	"github.com/divvy-collector/divvy/pipeline"
 )
 
 func newZoneWatcher(cfg build.ZoneConfig) build.ZoneWatcher {
@@ -24,7 +23,7 @@ func newZoneWatcher(cfg build.ZoneConfig) build.ZoneWatcher {
 // findKubernetes returns the API server that has the hosts of the targets. That is the server of
 // this pod, unless all Kubernetes components use other ones; then it is that of the first.
 func findKubernetes(cfg build.ZoneConfig) (api kube.Config, ok bool) {
-	for _, client := range pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }](cfg.Pipeline) {
+	for _, client := range cfg.Pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }]() {
 		next := client.KubernetesAPI()
 		if next.File == "" && next.Server == "" {
 			return kube.Config{}, true

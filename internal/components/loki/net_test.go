@@ -56,10 +56,10 @@ rule {
 	if got := sink.Lines(); len(got) != 1 || got[0] != `{app="shop", via="divvy"} x` {
 		t.Errorf("got %q", got)
 	}
-	if l, _ := component.As[component.LossReporter](rules.Running); !reflect.DeepEqual(l.Losses(), []status.Loss{{Reason: "rules", Count: 1, Wanted: true}}) {
+	if l, _ := rules.Running.As[component.LossReporter](); !reflect.DeepEqual(l.Losses(), []status.Loss{{Reason: "rules", Count: 1, Wanted: true}}) {
 		t.Errorf("losses are %+v", l.Losses())
 	}
-	if r, _ := component.As[component.Reader](in.Running); !reflect.DeepEqual(r.Sources(), []status.Source{{Name: fmt.Sprintf("http 127.0.0.1:%d", port), Open: true, Lines: 2}}) {
+	if r, _ := in.Running.As[component.Reader](); !reflect.DeepEqual(r.Sources(), []status.Source{{Name: fmt.Sprintf("http 127.0.0.1:%d", port), Open: true, Lines: 2}}) {
 		t.Errorf("sources are %+v", r.Sources())
 	}
 	if !rules.HasMetric("loki_relabel_entries_dropped 1") || !in.HasMetric("loki_source_api_entries_written 2") ||
@@ -198,7 +198,7 @@ func TestStopFinishesRequestsInProgress(t *testing.T) {
 		status <- resp.StatusCode
 	}()
 	<-sink.entered
-	reader, _ := component.As[component.Reader](c.Running)
+	reader, _ := c.Running.As[component.Reader]()
 	if s := reader.Sources(); len(s) != 1 || s[0].Lag == 0 || s[0].Lines != 0 || !s[0].Open {
 		t.Errorf("while a request waits, the source is %+v", s)
 	}

@@ -115,7 +115,7 @@ func TestConfiguredStagesProcessLines(t *testing.T) {
 			t.Errorf("%s is not in:\n%s", want, text)
 		}
 	}
-	loser, _ := component.As[component.LossReporter](inst)
+	loser, _ := inst.As[component.LossReporter]()
 	if want := []status.Loss{{Reason: "stage long", Count: 1, Wanted: true}}; !slices.Equal(loser.Losses(), want) {
 		t.Errorf("losses are %+v; want %+v", loser.Losses(), want)
 	}

@@ -42,7 +42,7 @@ func (d *decoder) fail(err error) {
 }
 
 // readValue applies a function of the library to the next bytes.
-func readValue[T any](d *decoder, f func([]byte) (T, []byte, error)) (value T) {
+func (d *decoder) readValue[T any](f func([]byte) (T, []byte, error)) (value T) {
 	if d.err != nil {
 		return value
 	}
@@ -64,10 +64,10 @@ func (d *decoder) reserve(bytes int) {
 	}
 }
 
-func (d *decoder) readArrayHeader() int { return int(readValue(d, msgp.ReadArrayHeaderBytes)) }
+func (d *decoder) readArrayHeader() int { return int(d.readValue(msgp.ReadArrayHeaderBytes)) }
 
 func (d *decoder) readMapHeader() int {
-	n := int(readValue(d, msgp.ReadMapHeaderBytes))
+	n := int(d.readValue(msgp.ReadMapHeaderBytes))
 	if n > maxFields {
 		d.fail(fmt.Errorf("a map has %d fields; the limit is %d", n, maxFields))
 	}
@@ -77,9 +77,9 @@ func (d *decoder) readMapHeader() int {
 // readBytes returns a string or binary value, as a part of the message.
 func (d *decoder) readBytes() []byte {
 	if msgp.NextType(d.rest) == msgp.BinType {
-		return readValue(d, msgp.ReadBytesZC)
+		return d.readValue(msgp.ReadBytesZC)
 	}
-	return readValue(d, msgp.ReadStringZC)
+	return d.readValue(msgp.ReadStringZC)
 }
 
 func (d *decoder) readText() string {
@@ -129,7 +129,7 @@ func (d *decoder) readTime() time.Time {
 	if t, ok := d.readEventTime(); ok {
 		return t
 	}
-	return time.Unix(readValue(d, msgp.ReadInt64Bytes), 0)
+	return time.Unix(d.readValue(msgp.ReadInt64Bytes), 0)
 }
 
 // readEventTime reads the extension 0, which has seconds and nanoseconds, if that is next.
@@ -154,17 +154,17 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 	case msgp.StrType, msgp.BinType:
 		to.SetStr(d.readText())
 	case msgp.BoolType:
-		to.SetBool(readValue(d, msgp.ReadBoolBytes))
+		to.SetBool(d.readValue(msgp.ReadBoolBytes))
 	case msgp.IntType:
-		to.SetInt(readValue(d, msgp.ReadInt64Bytes))
+		to.SetInt(d.readValue(msgp.ReadInt64Bytes))
 	case msgp.UintType:
-		if n := readValue(d, msgp.ReadUint64Bytes); n > math.MaxInt64 {
+		if n := d.readValue(msgp.ReadUint64Bytes); n > math.MaxInt64 {
 			to.SetStr(strconv.FormatUint(n, 10))
 		} else {
 			to.SetInt(int64(n))
 		}
 	case msgp.Float32Type, msgp.Float64Type:
-		to.SetDouble(readValue(d, msgp.ReadFloat64Bytes))
+		to.SetDouble(d.readValue(msgp.ReadFloat64Bytes))
 	case msgp.ArrayType:
 		n := d.readArrayHeader()
 		list := to.SetEmptySlice()
@@ -182,7 +182,7 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 			to.SetStr(t.UTC().Format(time.RFC3339Nano))
 			return
 		}
-		readValue(d, skipValue) // nil, or an extension without a meaning in the protocol
+		d.readValue(skipValue) // nil, or an extension without a meaning in the protocol
 	}
 }
 

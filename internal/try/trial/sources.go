@@ -10,7 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/try/compare"
 	"github.com/divvy-collector/divvy/internal/try/queryapi"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -18,8 +17,8 @@ import (
 
 // listTargets returns the targets, and an omission for each one that cannot be compared.
 func (t *trial) listTargets(cfg Config) (list []compare.Target, leftOut []compare.Omission) {
-	for id, i := range pipeline.ComponentsAs[*instance](t.pipeline) {
-		scraper, ok := component.As[component.Scraper](i.Running)
+	for id, i := range t.pipeline.ComponentsAs[*instance]() {
+		scraper, ok := i.Running.As[component.Scraper]()
 		if !ok {
 			continue
 		}
@@ -72,7 +71,7 @@ func findRole(target, receiver *url.URL) string {
 // findOmittedSources returns for each signal a component that is left out, and may produce its data.
 func (t *trial) findOmittedSources() map[string]string {
 	sources := map[string]string{}
-	for id := range pipeline.ComponentsAs[*standIn](t.pipeline) {
+	for id := range t.pipeline.ComponentsAs[*standIn]() {
 		switch k := t.pipeline.FindKind(id); {
 		case k.Role == accounting.RoleWriter, k.Role == accounting.RoleAuxiliary, k.Data == live.Profiles:
 		case k.Role == accounting.RoleExporter:
@@ -90,7 +89,7 @@ func (t *trial) findOmittedSources() map[string]string {
 // listIdleSources returns the components that lack some or all of their input. That is normal on some hosts,
 // but it is also the only sign of a wrong path or of a missing permission.
 func (t *trial) listIdleSources() (list []compare.Omission) {
-	for id, i := range pipeline.ComponentsAs[*instance](t.pipeline) {
+	for id, i := range t.pipeline.ComponentsAs[*instance]() {
 		if reason := i.describeMissingInput(); reason != "" {
 			list = append(list, compare.Omission{Component: id, Reason: reason})
 		}
@@ -99,11 +98,11 @@ func (t *trial) listIdleSources() (list []compare.Omission) {
 }
 
 func (i *instance) describeMissingInput() string {
-	if scraper, ok := component.As[component.Scraper](i.Running); ok {
+	if scraper, ok := i.Running.As[component.Scraper](); ok {
 		return describeMissingSeries(scraper.Targets())
 	}
 
-	reader, ok := component.As[component.Reader](i.Running)
+	reader, ok := i.Running.As[component.Reader]()
 	if !ok {
 		return ""
 	}

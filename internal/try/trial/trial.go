@@ -149,7 +149,7 @@ func (t *trial) listEndpoints(data ...string) (list []endpoint) {
 // listOmissions returns the stand-ins, and the endpoints that are not recorded.
 func (t *trial) listOmissions() []compare.Omission {
 	list := []compare.Omission{}
-	for _, s := range pipeline.ComponentsAs[*standIn](t.pipeline) {
+	for _, s := range t.pipeline.ComponentsAs[*standIn]() {
 		list = append(list, s.omission)
 	}
 

@@ -52,7 +52,7 @@ func TestOnlyDeclaredReadersAreBuilt(t *testing.T) {
 		}
 
 		running, err := new(trial).substituteKind(k).Build(component.Env{Export: func(any) {}}, arguments)
-		if _, ok := component.As[*standIn](running); !ok {
+		if _, ok := running.As[*standIn](); !ok {
 			t.Errorf("%s is not replaced by a stand-in: %v", k.Name, err)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/internal/try/plan"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -91,7 +90,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		text = loss
 	}
 
-	writer, canTell := pipeline.ComponentAs[rejectionFinder](s.Pipeline, c.ID)
+	writer, canTell := s.Pipeline.ComponentAs[rejectionFinder](c.ID)
 	if outcome != trail.Rejected && canTell && writer.IsRejected(n, i.labels, ownTenant) {
 		outcome = trail.Rejected
 		text = "rejected; the last response was " + cmp.Or(findTenantError(endpoints[n], tenant), endpoints[n].LastFailure)

@@ -23,7 +23,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs/match"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -41,7 +40,7 @@ type monitorLister interface {
 
 // searchDiscovery says why no target or log has the labels or the name of the query.
 func (s *search) searchDiscovery() {
-	for id, r := range pipeline.ComponentsAs[component.Relabeller](s.Pipeline) {
+	for id, r := range s.Pipeline.ComponentsAs[component.Relabeller]() {
 		s.searchDropped(id, r)
 	}
 
@@ -147,7 +146,7 @@ func (s *search) resembles(target labels.Labels, feedsJob bool) bool {
 // searchMonitors ends a trail for each idle monitor that is named like the job, and adds the others to i.
 func (s *search) searchMonitors(i item) item {
 	job := s.findValue(model.JobLabel)
-	for id, lister := range pipeline.ComponentsAs[monitorLister](s.Pipeline) {
+	for id, lister := range s.Pipeline.ComponentsAs[monitorLister]() {
 		at := s.at(trail.Discovery, id)
 		idle := lister.ListIdleMonitors()
 		for name, reason := range idle {

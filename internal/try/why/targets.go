@@ -20,7 +20,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
-	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -96,7 +95,7 @@ type pageReader interface {
 }
 
 func (s *search) findReader(t status.Target) pageReader {
-	reader, _ := pipeline.ComponentAs[pageReader](s.Pipeline, t.Component)
+	reader, _ := s.Pipeline.ComponentAs[pageReader](t.Component)
 	return reader
 }
 
