@@ -1,6 +1,6 @@
 module github.com/divvy-collector/divvy
 
-go 1.27.0
+go 1.27
 
 require (
 	connectrpc.com/connect v1.21.1
