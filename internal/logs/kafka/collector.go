@@ -23,8 +23,8 @@ func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host com
 		kgo.Rack(c.RackID),
 		kgo.DisableClientMetrics(),
 	}
-	if secure := cmp.Or(c.TLS, c.Authentication.TLS); secure != nil {
-		cfg, err := secure.LoadTLSConfig(ctx)
+	if c.TLS != nil {
+		cfg, err := c.TLS.LoadTLSConfig(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +40,7 @@ func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host com
 
 // newCollectorLogin returns the configured SASL mechanism, or nil.
 func newCollectorLogin(a configkafka.AuthenticationConfig, host component.Host) (sasl.Mechanism, error) {
-	switch k, plain := a.Kerberos, a.PlainText; {
+	switch k := a.Kerberos; {
 	case k != nil:
 		return kafkalogin.Kerberos{
 			User:       k.Username,
@@ -52,8 +52,6 @@ func newCollectorLogin(a configkafka.AuthenticationConfig, host component.Host) 
 			Service:    cmp.Or(k.ServiceName, "kafka"),
 			NoFAST:     k.DisablePAFXFAST,
 		}, nil
-	case plain != nil:
-		return kafkalogin.NewPassword("PLAIN", plain.Username, plain.Password)
 	case a.SASL == nil:
 		return nil, nil
 	case a.SASL.Mechanism == "AWS_MSK_IAM_OAUTHBEARER":

@@ -63,8 +63,8 @@ func (e *kafkaExporter) buildOptions() []kgo.Opt {
 	options := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(p.Linger), kgo.MaxBufferedRecords(p.FlushMaxMessages),
 		kgo.ProducerBatchMaxBytes(int32(p.MaxMessageBytes)), kgo.BrokerMaxWriteBytes(int32(p.MaxBrokerWriteBytes)),
-		kgo.RecordPartitioner(choosePartitioner(e.cfg.RecordPartitioner)), kgo.ConnIdleTimeout(e.cfg.ConnIdleTimeout),
-		kgo.MetadataMinAge(time.Second), kgo.MetadataMaxAge(cmp.Or(e.cfg.Metadata.RefreshInterval, 10*time.Minute)),
+		kgo.RecordPartitioner(choosePartitioner(e.cfg.RecordPartitioner)), kgo.ConnIdleTimeout(e.cfg.ClientConfig.ConnIdleTimeout),
+		kgo.MetadataMinAge(time.Second), kgo.MetadataMaxAge(cmp.Or(e.cfg.ClientConfig.Metadata.RefreshInterval, 10*time.Minute)),
 	}
 
 	switch p.RequiredAcks {

@@ -85,11 +85,8 @@ func (c *kafkaConfig) Validate() error {
 
 func (c *kafkaConfig) listBalancers() (list []kgo.GroupBalancer, err error) {
 	names := c.Consumer.GroupRebalanceStrategies
-	if len(names) == 0 {
-		names = append(names, c.Consumer.GroupRebalanceStrategy)
-	}
-	if names[0] == "" { // the defaults of Alloy and of the Collector, so that divvy can join the groups of both
-		names = append(names[:0], "range", "cooperative-sticky")
+	if len(names) == 0 { // the defaults of Alloy and of the Collector, so that divvy can join the groups of both
+		names = append(names, "range", "cooperative-sticky")
 	}
 
 	for _, name := range names {
