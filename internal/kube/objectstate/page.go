@@ -57,21 +57,24 @@ func (r *resource) encodeSeries(object any, supervisor *supervise.Supervisor) []
 // writeFamily writes the lines of one family for an object. A valid object can repeat labels, as an Ingress
 // does with one host in two rules. The first series counts, as in Prometheus.
 func writeFamily(to *bytes.Buffer, family *generator.FamilyGenerator, object any) {
-	all := family.Generate(object).Metrics
-	for i, generated := range all {
-		isSame := func(m *metric.Metric) bool {
-			return slices.Equal(m.LabelValues, generated.LabelValues) && slices.Equal(m.LabelKeys, generated.LabelKeys)
+	generated := family.Generate(object)
+	for i, m := range generated.Metrics {
+		isSame := func(earlier *metric.Metric) bool {
+			return slices.Equal(earlier.LabelValues, m.LabelValues) && slices.Equal(earlier.LabelKeys, m.LabelKeys)
 		}
-		if slices.ContainsFunc(all[:i], isSame) {
+		if slices.ContainsFunc(generated.Metrics[:i], isSame) {
 			continue
 		}
 
-		m := *generated
-		m.LabelKeys = append(slices.Clip(m.LabelKeys), ShardLabel)
-		m.LabelValues = append(slices.Clip(m.LabelValues), "")
+		keys, values := generated.MetricLabels(m)
+		series := metric.Metric{
+			LabelKeys:   append(slices.Clip(keys), ShardLabel),
+			LabelValues: append(slices.Clip(values), ""),
+			Value:       m.Value,
+		}
 
 		to.WriteString(family.Name)
-		m.Write(to)
+		series.Write(to)
 	}
 }
 
