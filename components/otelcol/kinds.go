@@ -208,9 +208,8 @@ func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory {
 		gates := map[string]bool{
-			"filelog.allowHeaderMetadataParsing": true,  // for a documented argument
-			"stanza.synchronousLogEmitter":       true,  // forwards a line before its position is saved
-			"filelog.protobufCheckpointEncoding": false, // keeps the format of released builds
+			"filelog.allowHeaderMetadataParsing": true, // for a documented argument
+			"stanza.synchronousLogEmitter":       true, // forwards a line before its position is saved
 		}
 		for gate, isEnabled := range gates {
 			if err := featuregate.GlobalRegistry().Set(gate, isEnabled); err != nil {

@@ -97,10 +97,10 @@ func (e *zipkinExporter) encodeSpans(request wire.Request) ([]byte, error) {
 }
 
 func (e *zipkinExporter) sendSpans(ctx context.Context, body []byte) deliver.Reply {
-	ctx, cancel := withAttemptTimeout(ctx, e.cfg.Timeout)
+	ctx, cancel := withAttemptTimeout(ctx, e.cfg.ClientConfig.Timeout)
 	defer cancel()
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.cfg.Endpoint, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.cfg.ClientConfig.Endpoint, bytes.NewReader(body))
 	if err != nil {
 		return deliver.Reply{Err: err}
 	}
