@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -123,7 +124,7 @@ func openBlackbox(env component.Env, a blackboxArguments) (*exporting.Source, er
 		return nil, err
 	}
 	probe := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), nil, nil, nil, level)
+		prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), nil, nil, &promslog.Config{Level: level, Writer: io.Discard})
 	})
 
 	usesCredentials := func(q url.Values) bool {
