@@ -130,7 +130,7 @@ require (
 	github.com/prometheus/procfs v0.23.0
 	github.com/prometheus/prometheus v0.316.0
 	github.com/prometheus/sigv4 v0.6.0
-	github.com/prometheus/snmp_exporter v0.29.0
+	github.com/prometheus/snmp_exporter v0.31.0
 	github.com/prometheus/statsd_exporter v0.28.0
 	github.com/rs/cors v1.12.0
 	github.com/shirou/gopsutil/v4 v4.26.12
@@ -413,7 +413,7 @@ require (
 	github.com/imdario/mergo v0.3.13 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/ionos-cloud/sdk-go/v6 v6.3.11 // indirect
-	github.com/itchyny/timefmt-go v0.1.6 // indirect
+	github.com/itchyny/timefmt-go v0.1.9 // indirect
 	github.com/jbenet/go-context v0.0.0-20150711004518-d14ea06fba99 // indirect
 	github.com/jcmturner/aescts/v2 v2.0.0 // indirect
 	github.com/jcmturner/dnsutils/v2 v2.0.0 // indirect

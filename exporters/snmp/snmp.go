@@ -132,7 +132,7 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		log:         e.Log.With("auth", name, "target", q.Get("target")),
 		metrics:     newScrapeMetrics(selfMetrics),
 	}
-	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, nil, c.log, c.metrics, c.workers, false)
+	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, "", auth, nil, c.log, c.metrics, c.workers, false)
 	registry.MustRegister(c)
 
 	// Gatherers run in order, so selfMetrics includes this scrape. An error fails the whole
