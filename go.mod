@@ -131,7 +131,7 @@ require (
 	github.com/prometheus/prometheus v0.316.0
 	github.com/prometheus/sigv4 v0.6.0
 	github.com/prometheus/snmp_exporter v0.31.0
-	github.com/prometheus/statsd_exporter v0.28.0
+	github.com/prometheus/statsd_exporter v0.31.0
 	github.com/rs/cors v1.12.0
 	github.com/shirou/gopsutil/v4 v4.26.12
 	github.com/sirupsen/logrus v1.10.3
