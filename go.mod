@@ -54,7 +54,7 @@ require (
 	github.com/hashicorp/mdns v1.0.7
 	github.com/hashicorp/memberlist v0.7.0
 	github.com/ianlancetaylor/demangle v0.0.0-20260724033716-83e58baca724
-	github.com/jaegertracing/jaeger-idl v0.14.0
+	github.com/jaegertracing/jaeger-idl v0.16.0
 	github.com/jcmturner/gokrb5/v8 v8.4.4
 	github.com/jmespath-community/go-jmespath v1.1.1
 	github.com/klauspost/compress v1.21.1
