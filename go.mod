@@ -68,7 +68,7 @@ require (
 	github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector v0.166.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/connector/servicegraphconnector v0.166.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/kafkaexporter v0.165.1
-	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/prometheusexporter v0.166.0
+	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/prometheusexporter v0.165.1
 	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/syslogexporter v0.166.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/zipkinexporter v0.166.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/extension/basicauthextension v0.166.0
@@ -128,7 +128,7 @@ require (
 	github.com/prometheus/node_exporter v1.13.1
 	github.com/prometheus/otlptranslator v1.0.0
 	github.com/prometheus/procfs v0.23.0
-	github.com/prometheus/prometheus v0.316.0
+	github.com/prometheus/prometheus v0.315.1
 	github.com/prometheus/sigv4 v0.6.0
 	github.com/prometheus/snmp_exporter v0.31.0
 	github.com/prometheus/statsd_exporter v0.31.0
