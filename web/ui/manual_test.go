@@ -14,8 +14,9 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	mdhtml "github.com/yuin/goldmark/v2/renderer/html"
 
 	"github.com/divvy-collector/divvy/docs"
 	"github.com/divvy-collector/divvy/internal/web/manual"
@@ -92,7 +93,8 @@ func TestLinksOfTheRepositoryLeadToFilesAndHeadings(t *testing.T) {
 		files = append(files, matches...)
 	}
 
-	markdown := goldmark.New(goldmark.WithExtensions(extension.Table))
+	markdown := parser.New(parser.WithExtensions(extension.NewTableParser()))
+	renderer := mdhtml.New(mdhtml.WithExtensions(extension.NewTableHTMLRenderer()))
 	for _, file := range files {
 		source, err := fs.ReadFile(repository, file)
 		if err != nil {
@@ -100,7 +102,7 @@ func TestLinksOfTheRepositoryLeadToFilesAndHeadings(t *testing.T) {
 		}
 
 		var body strings.Builder
-		if err := markdown.Convert(source, &body); err != nil {
+		if err := renderer.Render(&body, source, markdown.Parse(source)); err != nil {
 			t.Fatal(err)
 		}
 

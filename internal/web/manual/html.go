@@ -2,12 +2,15 @@ package manual
 
 import (
 	"fmt"
+	"io"
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/renderer"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/util"
 
 	"github.com/divvy-collector/divvy/internal/web/highlight"
 )
@@ -16,60 +19,61 @@ import (
 // refer to other files of the repository become text, also in p. The path follows the text of such a link.
 func (m Manual) RenderHTML(p Page) (string, error) {
 	for _, link := range findNodes[*ast.Link](p.root) {
-		_, isInManual := m.resolveLink(p.Name, string(link.Destination))
-		if isInManual || isExternal(string(link.Destination)) {
+		destination := link.Destination.Value(p.source)
+		_, isInManual := m.resolveLink(p.Name, destination)
+		if isInManual || isExternal(destination) {
 			continue
 		}
 
 		if file := describeRepositoryFile(p, link); file != "" {
-			link.AppendChild(link, ast.NewString([]byte(" ("+file+")")))
+			link.AppendChild(newText(" (" + file + ")"))
 		}
 		replaceWithChildren(link)
 	}
 
 	for _, picture := range findNodes[*ast.Image](p.root) {
-		if !m.hasFile(path.Join(path.Dir(p.Name), string(picture.Destination))) {
+		if !m.hasFile(path.Join(path.Dir(p.Name), picture.Destination.Value(p.source))) {
 			replaceWithChildren(picture)
 		}
 	}
 
-	html := newMarkdown().Renderer()
-	html.AddOptions(renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 0)))
-
 	var out strings.Builder
-	if err := html.Render(&out, p.source, p.root); err != nil {
+	if err := newHTMLRenderer().Render(&out, p.source, p.root); err != nil {
 		return "", fmt.Errorf("render page %s: %w", p.Name, err)
 	}
 	return out.String(), nil
 }
 
-// A codeRenderer renders fenced code, and colours it if it is configuration.
-type codeRenderer struct{}
-
-// RegisterFuncs implements renderer.NodeRenderer.
-func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindFencedCodeBlock, renderFencedCode)
+// newHTMLRenderer gives cells no alignment, because the content security policy of the UI forbids
+// inline styles.
+func newHTMLRenderer() html.Renderer {
+	tables := extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))
+	return html.New(
+		html.WithExtensions(tables),
+		html.WithNodeRenderer(ast.KindCodeBlock, html.NodeRendererFunc(renderCodeBlock)))
 }
 
-func renderFencedCode(w util.BufWriter, source []byte, node ast.Node, entering bool) (ast.WalkStatus, error) {
+// renderCodeBlock renders code, and colours it if it is configuration.
+func renderCodeBlock(w io.Writer, source []byte, node ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
 	if !entering {
 		return ast.WalkContinue, nil
 	}
 
-	text := node.Lines().Value(source)
+	block := node.(*ast.CodeBlock)
+	text := block.Value.Bytes(source)
 	code := string(util.EscapeHTML(text))
-	if string(node.(*ast.FencedCodeBlock).Language(source)) == "alloy" {
+	if language, _ := block.Language(source); language == "alloy" {
 		code = highlight.HTML(string(text))
 	}
 
-	_, err := w.WriteString("<pre><code>" + code + "</code></pre>\n")
+	_, err := io.WriteString(w, "<pre><code>"+code+"</code></pre>\n")
 	return ast.WalkContinue, err
 }
 
 func replaceWithChildren(node ast.Node) {
 	parent := node.Parent()
 	for node.HasChildren() {
-		parent.InsertBefore(parent, node, node.FirstChild())
+		parent.InsertBefore(node, node.FirstChild())
 	}
-	parent.RemoveChild(parent, node)
+	parent.RemoveChild(node)
 }

@@ -15,7 +15,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
 
 	"github.com/divvy-collector/divvy/docs"
 )
@@ -111,7 +111,7 @@ func (m Manual) resolveLink(from, destination string) (Location, bool) {
 // describeRepositoryFile returns the location of a file outside the manual, to which a link on the page p
 // leads. It returns "" for a link to another site, or if the text of the link already has the path.
 func describeRepositoryFile(p Page, link *ast.Link) string {
-	destination := string(link.Destination)
+	destination := link.Destination.Value(p.source)
 	file := path.Join("docs", path.Dir(p.Name), destination)
 	if isExternal(destination) || file == extractText(link, p.source) {
 		return ""
@@ -184,7 +184,7 @@ func (m Manual) ListParts() []Part {
 			if len(links) == 0 {
 				continue
 			}
-			if target, ok := m.resolveLink(IndexPage, string(links[0].Destination)); ok {
+			if target, ok := m.resolveLink(IndexPage, links[0].Destination.Value(index.source)); ok {
 				part.Entries = append(part.Entries, Entry{target, extractText(links[0], index.source)})
 			}
 		}

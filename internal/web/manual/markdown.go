@@ -4,35 +4,31 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	tableast "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	tableast "github.com/yuin/goldmark/v2/extension/ast"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/text"
 )
-
-// newMarkdown returns the dialect of the manual. Cells get no alignment, because the content security
-// policy of the UI forbids inline styles.
-func newMarkdown() goldmark.Markdown {
-	tables := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))
-	return goldmark.New(goldmark.WithExtensions(tables))
-}
 
 // parseMarkdown returns the syntax tree of source. The renderers omit raw HTML, so it replaces <br>,
 // the only way to break a line in a table, with a Markdown line break.
 func parseMarkdown(source []byte) ast.Node {
-	root := newMarkdown().Parser().Parse(text.NewReader(source))
+	root := parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
 	for _, tag := range findNodes[*ast.RawHTML](root) {
-		if string(tag.Segments.Value(source)) != "<br>" {
+		if tag.Value.Value(source) != "<br>" {
 			continue
 		}
 
-		lineBreak := ast.NewText()
+		lineBreak := newText("")
 		lineBreak.SetHardLineBreak(true)
-		tag.Parent().ReplaceChild(tag.Parent(), tag, lineBreak)
+		tag.Parent().ReplaceChild(tag, lineBreak)
 	}
 	return root
+}
+
+func newText(value string) *ast.Text {
+	return ast.NewText(text.NewSingleLineValueFromString(value, text.IdentityDecoder))
 }
 
 func children(parent ast.Node) iter.Seq[ast.Node] {
@@ -63,7 +59,9 @@ func extractText(node ast.Node, source []byte) string {
 	case *ast.Image:
 		return ""
 	case *ast.AutoLink:
-		return string(n.Label(source))
+		return n.Label.Value(source)
+	case *ast.CodeSpan:
+		return n.Value.Value(source)
 	case *ast.Text:
 		return decodeText(n, source)
 	}
@@ -77,13 +75,7 @@ func extractText(node ast.Node, source []byte) string {
 
 // decodeText returns the text of n with escapes and entities resolved, and a space for a line break.
 func decodeText(n *ast.Text, source []byte) string {
-	value := n.Value(source)
-	if !n.IsRaw() {
-		value = util.ResolveEntityNames(util.ResolveNumericReferences(value))
-		value = util.UnescapePunctuations(value)
-	}
-
-	decoded := strings.ReplaceAll(string(value), "\n", " ")
+	decoded := n.Value.Value(source)
 	if n.SoftLineBreak() || n.HardLineBreak() {
 		decoded += " "
 	}
@@ -94,11 +86,11 @@ func decodeText(n *ast.Text, source []byte) string {
 func extractLines(block ast.Node, source []byte) string {
 	var parts []string
 	switch block.Kind() {
-	case ast.KindParagraph, ast.KindTextBlock:
+	case ast.KindParagraph:
 		return extractText(block, source) + "\n"
 
-	case ast.KindCodeBlock, ast.KindFencedCodeBlock:
-		parts = strings.Fields(string(block.Lines().Value(source)))
+	case ast.KindCodeBlock:
+		parts = strings.Fields(block.(*ast.CodeBlock).Value.Str(source))
 		return strings.Join(parts, " ") + "\n"
 
 	case tableast.KindTableRow:

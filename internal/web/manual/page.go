@@ -7,7 +7,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
+	mdtext "github.com/yuin/goldmark/v2/text"
 )
 
 // A Page is a parsed Markdown file.
@@ -52,7 +53,7 @@ func parsePage(name string, source []byte) Page {
 
 		text := extractText(heading, source)
 		anchor := claimAnchor(anchors, text)
-		heading.SetAttributeString("id", anchor)
+		heading.SetAttribute("id", mdtext.NewMultiLineValue(anchor, mdtext.IdentityDecoder))
 		if heading.Level == 1 && len(p.Sections) == 1 {
 			last.Title, last.Heading = text, text
 			continue
@@ -65,7 +66,7 @@ func parsePage(name string, source []byte) Page {
 			level:    heading.Level,
 			isCode:   heading.ChildCount() == 1 && heading.FirstChild().Kind() == ast.KindCodeSpan,
 		})
-		lineStart := bytes.LastIndexByte(source[:heading.Lines().At(0).Start], '\n') + 1
+		lineStart := bytes.LastIndexByte(source[:heading.Pos()], '\n') + 1
 		offsets = append(offsets, lineStart)
 	}
 

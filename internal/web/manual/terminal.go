@@ -6,8 +6,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/yuin/goldmark/ast"
-	tableast "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/v2/ast"
+	tableast "github.com/yuin/goldmark/v2/extension/ast"
 )
 
 const (
@@ -76,9 +76,9 @@ func (r textRenderer) renderBlock(node ast.Node, t Terminal) []string {
 	switch n := node.(type) {
 	case *ast.Heading:
 		return r.renderHeading(n, t)
-	case *ast.Paragraph, *ast.TextBlock:
+	case *ast.Paragraph:
 		return t.wrap(r.renderInline(n, plain, t))
-	case *ast.CodeBlock, *ast.FencedCodeBlock:
+	case *ast.CodeBlock:
 		return r.renderCode(n, t)
 	case *ast.List:
 		return r.renderList(n, t)
@@ -110,9 +110,9 @@ func (r textRenderer) renderHeading(n *ast.Heading, t Terminal) []string {
 	return append(lines, strings.Repeat(rules[min(n.Level, len(rules))-1], width))
 }
 
-func (r textRenderer) renderCode(n ast.Node, t Terminal) []string {
+func (r textRenderer) renderCode(n *ast.CodeBlock, t Terminal) []string {
 	var lines []string
-	for line := range strings.Lines(string(n.Lines().Value(r.page.source))) {
+	for line := range strings.Lines(n.Value.Str(r.page.source)) {
 		line = strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "  ")
 		lines = append(lines, t.format(span{line, code}))
 	}
@@ -142,12 +142,23 @@ func (r textRenderer) renderList(list *ast.List, t Terminal) []string {
 
 // renderTable aligns a table in columns if it fits, and otherwise prints a record for each row.
 func (r textRenderer) renderTable(table *tableast.Table, t Terminal) []string {
+	header := table.FirstChild()
+	var alignments []tableast.Alignment
+	for _, cell := range findNodes[*tableast.TableCell](header) {
+		alignments = append(alignments, cell.Alignment)
+	}
+
+	rowNodes := []ast.Node{header}
+	if body := header.NextSibling(); body != nil {
+		rowNodes = slices.AppendSeq(rowNodes, children(body))
+	}
+
 	var rows [][][]span
-	widths := make([]int, len(table.Alignments))
+	widths := make([]int, len(alignments))
 	hasLineBreak := false
-	for row := range children(table) {
+	for _, row := range rowNodes {
 		cellStyle := plain
-		if row.Kind() == tableast.KindTableHeader {
+		if row == header {
 			cellStyle = bold
 		}
 
@@ -168,7 +179,7 @@ func (r textRenderer) renderTable(table *tableast.Table, t Terminal) []string {
 	if hasLineBreak || !t.fits(total) {
 		return renderRecords(rows[0], rows[1:], t)
 	}
-	return renderColumns(rows, widths, table.Alignments, t)
+	return renderColumns(rows, widths, alignments, t)
 }
 
 // renderColumns omits empty rows, such as the header of a table without column names.
@@ -227,11 +238,10 @@ func (r textRenderer) renderInline(parent ast.Node, base style, t Terminal) []sp
 			spans = append(spans, span{text, code})
 
 		case *ast.Emphasis:
-			emphasis := italic
-			if n.Level > 1 {
-				emphasis = bold
-			}
-			spans = append(spans, r.renderInline(n, emphasis, t)...)
+			spans = append(spans, r.renderInline(n, italic, t)...)
+
+		case *ast.Strong:
+			spans = append(spans, r.renderInline(n, bold, t)...)
 
 		case *ast.Link:
 			spans = append(spans, r.renderInline(n, base, t)...)
@@ -253,7 +263,7 @@ func (r textRenderer) renderInline(parent ast.Node, base style, t Terminal) []sp
 // the text of the link already says this, or if the target is in the output.
 func (r textRenderer) describeTarget(link *ast.Link) string {
 	text := extractText(link, r.page.source)
-	destination := string(link.Destination)
+	destination := link.Destination.Value(r.page.source)
 	if isExternal(destination) && destination != text {
 		return destination
 	}
