@@ -66,12 +66,9 @@ func writeFamily(to *bytes.Buffer, family *generator.FamilyGenerator, object any
 			continue
 		}
 
-		keys, values := generated.MetricLabels(m)
-		series := metric.Metric{
-			LabelKeys:   append(slices.Clip(keys), ShardLabel),
-			LabelValues: append(slices.Clip(values), ""),
-			Value:       m.Value,
-		}
+		series := *m
+		series.LabelKeys, series.LabelValues = generated.MetricLabels(m)
+		appendLabel(&series, ShardLabel, "")
 
 		to.WriteString(family.Name)
 		series.Write(to)

@@ -56,13 +56,17 @@ func extractGenerators(s Settings, name string) (object runtime.Object, families
 	})
 
 	b.BuildStores()
+	for i := range families {
+		addStableLabels(&families[i])
+	}
 	return object, families
 }
 
 // isNamespaced reports whether the objects of a resource belong to namespaces.
 func isNamespaced(resource string) bool {
 	switch resource {
-	case "certificatesigningrequests", "clusterrolebindings", "clusterroles", "ingressclasses",
+	case "certificatesigningrequests", "clusterrolebindings", "clusterroles", "clustertrustbundles",
+		"deviceclasses", "devicetaintrules", "ingressclasses", "resourceslices", "volumeattributesclasses",
 		"mutatingadmissionpolicies", "mutatingadmissionpolicybindings", "mutatingwebhookconfigurations",
 		"namespaces", "nodes", "persistentvolumes", "storageclasses", "volumeattachments",
 		"validatingadmissionpolicies", "validatingadmissionpolicybindings", "validatingwebhookconfigurations":

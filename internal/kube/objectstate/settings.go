@@ -132,7 +132,7 @@ func newNameMatcher(patterns []string) func(name string) bool {
 func narrowAllowlist(byResource map[string][]string, resource string) map[string][]string {
 	names := slices.Concat(byResource[wildcard], byResource[resource])
 	if slices.Contains(names, wildcard) {
-		names = []string{wildcard}
+		names = slices.Insert(names, 0, wildcard)
 	}
 	return map[string][]string{resource: names}
 }
