@@ -15,7 +15,7 @@ updates:
       opentelemetry:
         patterns: ["go.opentelemetry.io/*", "github.com/open-telemetry/*"]
       exporters:
-        patterns: ["*exporter", "github.com/google/cadvisor"]
+        patterns: ["*exporter", "github.com/google/cadvisor*"]
       prometheus:
         patterns: ["github.com/prometheus/*"]
       cloud:

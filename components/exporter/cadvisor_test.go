@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testkit/integration"
 )
 
-// waitForKernelLog waits until the process has almost stopped allocating. Each instance of cAdvisor
-// reads the whole kernel log in a goroutine that outlives it, and later tests measure allocations.
+// waitForKernelLog waits until the process has almost stopped allocating. The first instance reads
+// the whole kernel log in a goroutine that outlives it, and later tests measure allocations.
 func waitForKernelLog(t *testing.T) {
 	const quietBytes = 256 << 10
 	deadline := time.Now().Add(30 * time.Second)

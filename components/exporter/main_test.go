@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
 		// cAdvisor leaks these goroutines.
 		goleak.IgnoreAnyFunction("github.com/google/cadvisor/utils/oomparser.(*OomParser).StreamOoms"),
-		goleak.IgnoreAnyFunction("github.com/google/cadvisor/manager.(*manager).watchForNewOoms.func1"),
+		goleak.IgnoreAnyFunction("github.com/divvy-collector/divvy/exporters/cadvisor.countKills"),
 		goleak.IgnoreAnyFunction("github.com/euank/go-kmsg-parser/kmsgparser.(*parser).Parse.func1"),
 		goleak.IgnoreAnyFunction("k8s.io/utils/inotify.(*Watcher).readEvents"),
 	)

@@ -16,8 +16,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/cadvisor/collector"
-	"github.com/google/cadvisor/container"
 	v1 "github.com/google/cadvisor/info/v1"
+	"github.com/google/cadvisor/lib/container"
 	"github.com/prometheus/common/model"
 	"k8s.io/klog/v2"
 
@@ -43,8 +43,8 @@ func (limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // An applicationHandler runs the collectors that the io.cadvisor.metric.* labels of a container
-// configure. The manager would run them without limits and without recovery from a panic, although
-// the container chooses their configuration and their responses.
+// configure. It limits them and recovers from their panics, because the container chooses their
+// configuration and their responses.
 type applicationHandler struct {
 	container.ContainerHandler
 	collectors collector.CollectorManager
@@ -99,9 +99,6 @@ func readRegularFile(name string) ([]byte, error) {
 	}
 	return io.ReadAll(io.LimitReader(f, maxApplicationBytes))
 }
-
-// GetContainerLabels returns nil, because the manager calls it only to find collectors.
-func (applicationHandler) GetContainerLabels() map[string]string { return nil }
 
 // GetStats adds the metrics of the collectors. The manager keeps a result that has an error.
 func (h applicationHandler) GetStats() (*v1.ContainerStats, error) {

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/google/cadvisor/container"
 	v1 "github.com/google/cadvisor/info/v1"
+	"github.com/google/cadvisor/lib/container"
 
 	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
@@ -30,9 +30,6 @@ func (labeledContainer) ListProcesses(container.ListType) ([]int, error) {
 
 func collectApplication(t testing.TB, name, file string) (map[string][]v1.MetricVal, error) {
 	h := addApplicationMetrics(labeledContainer{labels: map[string]string{"io.cadvisor.metric." + name: file}}, "/")
-	if len(h.GetContainerLabels()) > 0 {
-		t.Error("the manager would run the collector too")
-	}
 	stats, err := h.GetStats()
 	return stats.CustomMetrics, err
 }

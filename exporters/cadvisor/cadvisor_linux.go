@@ -5,7 +5,7 @@
 //
 // Limitation: the first Run in the process fixes Docker's address.
 //
-// Limitation: each manager leaks a reader of the kernel log and an inotify reader.
+// Limitation: each manager leaks an inotify reader, and the reader of the kernel log never ends.
 package cadvisor
 
 import (
@@ -13,18 +13,17 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/http"
 	"reflect"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/google/cadvisor/cache/memory"
-	"github.com/google/cadvisor/container"
 	v2 "github.com/google/cadvisor/info/v2"
-	"github.com/google/cadvisor/manager"
-	"github.com/google/cadvisor/metrics"
-	"github.com/google/cadvisor/utils/sysfs"
+	"github.com/google/cadvisor/lib/cache/memory"
+	"github.com/google/cadvisor/lib/container"
+	"github.com/google/cadvisor/lib/manager"
+	"github.com/google/cadvisor/lib/metrics"
+	"github.com/google/cadvisor/lib/utils/sysfs"
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/utils/clock"
 )
@@ -59,8 +58,6 @@ func ParseKinds(enabled, disabled []string) (Kinds, error) {
 	if len(on) == 0 {
 		on = container.AllMetrics.Difference(off)
 	}
-	// The manager dereferences nil for resctrl unless a plugin is linked. Alloy links none either.
-	delete(on, container.ResctrlMetrics)
 	return Kinds{on}, errors.Join(err, disabledErr)
 }
 
@@ -103,6 +100,10 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 	}
 	defer conn.Close()
 
+	if s.Kinds.set.Has(container.OOMMetrics) {
+		followKernelLog()
+	}
+
 	var p provider
 	missing := selectFailing(ctx, []probe{probeDocker, probeContainerd, probeCRIO})
 	for ctx.Err() == nil {
@@ -130,7 +131,7 @@ func (s Settings) startManager() (manager.Manager, error) {
 	}
 
 	m, err := manager.New(memory.New(s.Storage, nil), sysfs.NewRealSysFs(), manager.HousekeepingConfigFlags, s.Kinds.set,
-		http.DefaultClient, prefixes, s.EnvPrefixes, s.PerfEvents, s.ResctrlInterval)
+		prefixes, s.EnvPrefixes, s.PerfEvents, s.ResctrlInterval)
 	if err != nil {
 		return nil, fmt.Errorf("inspect the machine: %w", err)
 	}

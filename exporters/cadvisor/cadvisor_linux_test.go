@@ -17,7 +17,7 @@ import (
 
 	v1 "github.com/google/cadvisor/info/v1"
 	v2 "github.com/google/cadvisor/info/v2"
-	"github.com/google/cadvisor/manager"
+	"github.com/google/cadvisor/lib/manager"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/grpc"
@@ -218,6 +218,8 @@ func TestRuntimeThatStartsLaterIsUsed(t *testing.T) {
 
 // A partialResult imitates cAdvisor's manager when one container cannot be read.
 type partialResult struct{ manager.Manager }
+
+func (partialResult) Exists(name string) bool { return name == "/good" }
 
 func (partialResult) GetRequestedContainersInfo(string, v2.RequestOptions) (map[string]*v1.ContainerInfo, error) {
 	return map[string]*v1.ContainerInfo{"/good": {}, "/bad": nil}, errors.New("partial failures")

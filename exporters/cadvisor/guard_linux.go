@@ -3,11 +3,11 @@ package cadvisor
 import (
 	"errors"
 
-	"github.com/google/cadvisor/container"
 	"github.com/google/cadvisor/container/docker"
-	"github.com/google/cadvisor/fs"
 	v1 "github.com/google/cadvisor/info/v1"
-	"github.com/google/cadvisor/watcher"
+	"github.com/google/cadvisor/lib/container"
+	"github.com/google/cadvisor/lib/fs"
+	"github.com/google/cadvisor/lib/watcher"
 	"k8s.io/klog/v2"
 
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"

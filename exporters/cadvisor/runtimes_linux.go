@@ -11,14 +11,16 @@ import (
 	"time"
 
 	version "github.com/containerd/containerd/api/services/version/v1"
-	"github.com/google/cadvisor/container"
-	"github.com/google/cadvisor/container/containerd"
-	"github.com/google/cadvisor/container/crio"
 	"github.com/google/cadvisor/container/docker"
-	"github.com/google/cadvisor/container/systemd"
-	"github.com/google/cadvisor/fs"
 	v1 "github.com/google/cadvisor/info/v1"
-	"github.com/google/cadvisor/watcher"
+	"github.com/google/cadvisor/lib/container"
+	"github.com/google/cadvisor/lib/container/containerd"
+	"github.com/google/cadvisor/lib/container/crio"
+	"github.com/google/cadvisor/lib/container/systemd"
+	"github.com/google/cadvisor/lib/fs"
+	"github.com/google/cadvisor/lib/manager"
+	"github.com/google/cadvisor/lib/watcher"
+	"github.com/google/cadvisor/perf"
 	moby "github.com/moby/moby/client"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
@@ -35,6 +37,8 @@ var plugins = map[string]container.Plugin{
 
 // registerPlugins registers the plugins once.
 var registerPlugins = sync.OnceValue(func() (err error) {
+	manager.PerfManagerFactory = perf.NewManager
+
 	for name, p := range plugins {
 		err = errors.Join(err, container.RegisterPlugin(name, p))
 	}
