@@ -14,7 +14,7 @@ tagged: .cache/ci .cache/mongodb ## the tests of the exporters of the full varia
 	@$(TEST) -- -tags mongodb ./exporters/mongodb -mongod='$(CURDIR)/.cache/mongodb/bin/mongod'
 	@$(TEST) -- -tags cloudwatch ./exporters/cloudwatch
 
-faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromium; needs npm
+faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromium; needs Node.js 26
 	@cd e2e/ui && $(TEST) -- . -count=1 -run Faro -binary=../../divvy -faro=../../.cache/faro
 
 neovim: .cache/ci .cache/neovim build ## divvy lsp in a real Neovim, with the settings of the manual; needs micromamba

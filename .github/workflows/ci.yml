@@ -30,14 +30,14 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends ca-certificates git
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The compatibility checks read the released commits.
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      - uses: mamba-org/setup-micromamba@v2 # for Helm and the Kubernetes API server
+      - uses: mamba-org/setup-micromamba@v3 # for Helm and the Kubernetes API server
       - run: .ci/run

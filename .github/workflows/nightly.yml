@@ -51,18 +51,20 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends ca-certificates git
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The compatibility checks read the released commits.
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
       - run: .ci/install
-      - run: apt-get install -y -q --no-install-recommends npm
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v7 # npm fetches Faro's SDK.
+        with:
+          node-version: 26
+      - uses: mamba-org/setup-micromamba@v3
       - run: make long LONG_STEPS='${{ matrix.steps }}'
 
   # kind needs the runner's Docker, so this part runs outside a container. The runner has kind,
@@ -78,13 +80,13 @@ jobs:
       CI: "true"
       KUBECONFIG: /tmp/kind.conf
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The upgrade starts from a released commit.
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
       # Each log that is followed through the API takes an inotify instance.
@@ -92,7 +94,7 @@ jobs:
       - run: kind create cluster --config e2e/cluster/kind.yaml
       - run: kubectl wait nodes --all --for=condition=Ready --timeout=5m
       - run: make ${{ matrix.steps }}
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: cluster-test
@@ -103,12 +105,12 @@ jobs:
     runs-on: macos-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
       # The demo fails if it loses data, or misses or doubles a scrape.
@@ -118,12 +120,12 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
       - run: make vuln

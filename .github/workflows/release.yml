@@ -16,24 +16,27 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # Go records the tag as the version of the module.
           persist-credentials: false
       - name: Compare the tag with the changelog
         if: github.ref_type == 'tag'
         run: .ci/version "$GITHUB_REF_NAME"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false # A release must not contain files that another workflow has cached.
-      # The runner has npm, which installs the dependencies of the extension for VS Code.
-      # Its 14 GB of disk do not hold the build caches of all platforms.
+      - uses: actions/setup-node@v7 # npm installs the dependencies of the extension for VS Code.
+        with:
+          node-version: 26
+          package-manager-cache: false
+      # The runner's 14 GB of disk do not hold the build caches of all platforms.
       - run: make release CLEAR_CACHE=1 REPOSITORY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/divvy"
       - run: sha256sum --check SHA256SUMS
         working-directory: dist
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: dist/
@@ -54,7 +57,7 @@ jobs:
     env:
       REGISTRY: ghcr.io
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: dist
           path: dist
@@ -89,22 +92,22 @@ jobs:
           sed -n 's/^Digest: /chart=/p' "$RUNNER_TEMP/pushed" >>"$GITHUB_OUTPUT"
           echo "namespace=$REGISTRY/$owner" >>"$GITHUB_OUTPUT"
       - name: Attest the image
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest-build-provenance@v4
         with:
           subject-name: ${{ steps.push.outputs.namespace }}/divvy
           subject-digest: ${{ steps.push.outputs.image }}
       - name: Attest the image that runs as root
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest-build-provenance@v4
         with:
           subject-name: ${{ steps.push.outputs.namespace }}/divvy
           subject-digest: ${{ steps.push.outputs.image-root }}
       - name: Attest the chart
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest-build-provenance@v4
         with:
           subject-name: ${{ steps.push.outputs.namespace }}/charts/divvy
           subject-digest: ${{ steps.push.outputs.chart }}
       - name: Attest the files
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest-build-provenance@v4
         with:
           subject-path: dist/*
       - name: Create the release
