@@ -61,7 +61,7 @@ $(CURDIR)/.cache/helm/bin/helm:
 
 .cache/faro:
 	mkdir -p $@.new && cd $@.new && for name in sdk tracing; do \
-	  tar -xzf "$$(npm pack --silent @grafana/faro-web-$$name@2.13.0)" --strip-components=3 package/dist/bundle || exit 1; \
+	  tar -xzf "$$(npm pack --silent @grafana/faro-web-$$name@2.18.0)" --strip-components=3 package/dist/bundle || exit 1; \
 	done
 	mv $@.new $@
 
