@@ -27,7 +27,7 @@ func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
 		}
 		p.checkInAllModes(name)
 	}
-	follow := func(selector string) { p.openURL(eval[string](p, "document.querySelector('"+selector+"').href")) }
+	follow := func(selector string) { p.openURL(p.eval[string]("document.querySelector('" + selector + "').href")) }
 
 	p.openURL(fx.nodes["a"].url("/"))
 	p.waitUntil("the stage is a problem",

@@ -11,11 +11,11 @@ import (
 // awaitRefreshes waits until the page has been refreshed n more times.
 func (p *tab) awaitRefreshes(n int) {
 	p.t.Helper()
-	eval[bool](p, `window.times = 0; document.addEventListener("refreshed", () => window.times++); true`)
+	p.eval[bool](`window.times = 0; document.addEventListener("refreshed", () => window.times++); true`)
 	for range n {
 		// An unchanged page is neither sent nor morphed.
 		p.waitUntil("the page is refreshed", "window.times > 0")
-		eval[bool](p, "window.times = 0; true")
+		p.eval[bool]("window.times = 0; true")
 	}
 }
 
@@ -28,18 +28,18 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/component/prometheus.scrape.shops"))
 	p.awaitText("Debug information")
-	p.runActions(chromedp.Evaluate(`
+	p.runActions(runScript(`
 		window.opened = document.querySelector("main details");
 		opened.open = true;
 		window.link = document.querySelector("aside a");
 		link.focus();
 		window.scrollTo(0, 150);
 		window.places = [opened, link];
-	`, nil))
+	`))
 	p.awaitRefreshes(2)
 	f := func(condition, script string) {
 		t.Helper()
-		if !eval[bool](p, script) {
+		if !p.eval[bool](script) {
 			t.Errorf("not true after a refresh: %s", condition)
 		}
 	}
@@ -47,10 +47,10 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	f("the opened details are open", "opened.open")
 	f("the focus is where it was", "document.activeElement === link")
 	f("the page is where it was", "Math.abs(scrollY - 150) < 2")
-	p.runActions(chromedp.Evaluate(`getSelection().selectAllChildren(document.querySelector("h1"))`, nil))
-	before := eval[string](p, "getSelection().toString()")
+	p.runActions(runScript(`getSelection().selectAllChildren(document.querySelector("h1"))`))
+	before := p.eval[string]("getSelection().toString()")
 	p.waitUntil("two refresh intervals pass", "(window.since ??= performance.now(), performance.now() - since > 4500)")
-	if after := eval[string](p, "getSelection().toString()"); after != before || before == "" {
+	if after := p.eval[string]("getSelection().toString()"); after != before || before == "" {
 		t.Errorf("selected was %q and is %q", before, after)
 	}
 }
@@ -63,7 +63,7 @@ func TestRefreshPreservesStateBelowANewSection(t *testing.T) {
 	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/component/prometheus.scrape.shops"))
 	p.waitUntil("the page is complete", `["#balance", "main details", ".block tr:nth-child(20)"].every(s => document.querySelector(s))`)
-	p.runActions(chromedp.Evaluate(`
+	p.runActions(runScript(`
 		document.querySelector("#balance").closest("section").remove();
 		document.querySelector("aside li").remove();
 		document.body.normalize();
@@ -73,14 +73,14 @@ func TestRefreshPreservesStateBelowANewSection(t *testing.T) {
 		table.scrollTop = 40;
 		window.link = document.querySelector("aside a");
 		link.focus();
-	`, nil))
+	`))
 	p.waitUntil("the section appears", `document.querySelector("#balance") !== null`)
 	for _, condition := range []string{
 		`opened.isConnected && opened.open`,
 		`table.isConnected && table.scrollTop === 40`,
 		`document.activeElement === link && link.hash === "#arguments"`,
 	} {
-		if !eval[bool](p, condition) {
+		if !p.eval[bool](condition) {
 			t.Errorf("not true after a refresh: %s", condition)
 		}
 	}
@@ -95,7 +95,7 @@ func TestFocusedContentIsRefreshed(t *testing.T) {
 	p.openURL(fx.nodes["a"].url("/targets"))
 	p.awaitText("shop-0001")
 	for _, selector := range []string{"#main", ".scroll"} {
-		p.runActions(chromedp.Focus(selector, chromedp.ByQuery), chromedp.Evaluate(`document.querySelector("tbody").replaceChildren()`, nil))
+		p.runActions(chromedp.Focus(chromedp.CSS(selector)), runScript(`document.querySelector("tbody").replaceChildren()`))
 		p.awaitText("shop-0001")
 	}
 }
@@ -108,11 +108,11 @@ func TestChangedSelectGetsNewOptions(t *testing.T) {
 	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/targets"))
 	p.waitUntil("node a is offered", `document.querySelector("[name=owner] [value=a]") !== null`)
-	p.runActions(chromedp.SetValue("[name=owner]", "a", chromedp.ByQuery))
+	p.runActions(chromedp.SetValue(chromedp.CSS("[name=owner]"), "a"))
 	p.waitUntil("the filter applies", `location.search.includes("owner=a")`)
 	fx.launchNode("b")
 	p.waitUntil("node b is offered", `document.querySelector("[name=owner] [value=b]") !== null`)
-	if got := eval[string](p, `document.querySelector("[name=owner]").value`); got != "a" {
+	if got := p.eval[string](`document.querySelector("[name=owner]").value`); got != "a" {
 		t.Errorf("the filter has the value %q; want a", got)
 	}
 }
@@ -125,16 +125,17 @@ func TestFiltersApplyWhileTyped(t *testing.T) {
 	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/components"))
 	p.awaitText("discovery.http.shops")
-	p.runActions(input.DispatchKeyEvent(input.KeyRawDown).WithKey("/"), input.InsertText("remote"))
+	slash := input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeRawKeyDown, Key: "/"}
+	p.runActions(newCommand(input.DispatchKeyEvent, slash), insertText("remote"))
 	p.waitUntil("one row is left", `document.querySelectorAll("tbody tr").length === 1`)
-	if url := eval[string](p, "location.href"); !strings.HasSuffix(url, "/components?q=remote") {
+	if url := p.eval[string]("location.href"); !strings.HasSuffix(url, "/components?q=remote") {
 		t.Errorf("the URL is %s", url)
 	}
-	if typed := eval[string](p, "document.activeElement.value"); typed != "remote" {
+	if typed := p.eval[string]("document.activeElement.value"); typed != "remote" {
 		t.Errorf("the field holds %q", typed)
 	}
 	p.runActions(chromedp.Reload(), chromedp.WaitReady("#main"))
-	if n := eval[int](p, `document.querySelectorAll("tbody tr").length`); n != 1 {
+	if n := p.eval[int](`document.querySelectorAll("tbody tr").length`); n != 1 {
 		t.Errorf("after a reload there are %d rows", n)
 	}
 }
@@ -146,12 +147,12 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 	fx.startNodes("a")
 	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/relabel?language=rules"))
-	p.runActions(chromedp.Focus(`[name="labels"]`), input.InsertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), input.InsertText("rule {\n  source_labels = [\"job\"]\n"))
+	p.runActions(chromedp.Focus(`[name="labels"]`), insertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), insertText("rule {\n  source_labels = [\"job\"]\n"))
 	p.waitUntil("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
-	p.runActions(input.InsertText("  target_label = \"team\"\n}"))
+	p.runActions(insertText("  target_label = \"team\"\n}"))
 	p.waitUntil("the rule is tried", `document.querySelector("#result")?.innerText.includes('team="api"')`)
 	p.waitUntil("a refresh interval passes", "(window.since ??= performance.now(), performance.now() - since > 2500)")
-	if typed := eval[string](p, `document.querySelector('[name="rules"]').value`); !strings.HasSuffix(typed, "\"team\"\n}") {
+	if typed := p.eval[string](`document.querySelector('[name="rules"]').value`); !strings.HasSuffix(typed, "\"team\"\n}") {
 		t.Errorf("the field holds %q", typed)
 	}
 }
@@ -194,13 +195,13 @@ func TestPauseAndThemeAreKept(t *testing.T) {
 	p.openURL(fx.nodes["a"].url("/"))
 	p.runActions(chromedp.Click("#pause"), chromedp.Click("#theme"))
 	p.waitUntil("the page is dark", `document.documentElement.dataset.theme === "dark"`)
-	before := eval[string](p, "document.querySelector('main').innerHTML")
+	before := p.eval[string]("document.querySelector('main').innerHTML")
 	p.waitUntil("time passes", "(window.since ??= performance.now(), performance.now() - since > 4500)")
-	if eval[string](p, "document.querySelector('main').innerHTML") != before {
+	if p.eval[string]("document.querySelector('main').innerHTML") != before {
 		t.Error("a paused page has changed")
 	}
 	p.runActions(chromedp.Reload(), chromedp.WaitReady("#main"))
-	if !eval[bool](p, `document.documentElement.dataset.theme === "dark" && document.getElementById("pause").ariaPressed === "true"`) {
+	if !p.eval[bool](`document.documentElement.dataset.theme === "dark" && document.getElementById("pause").ariaPressed === "true"`) {
 		t.Error("after a reload the page is light, or not paused")
 	}
 	p.runActions(chromedp.Click("#theme"), chromedp.Click("#pause"))
@@ -216,17 +217,17 @@ func TestLiveDataStream(t *testing.T) {
 	p.waitUntil("lines come", `document.querySelectorAll("#stream pre").length > 5`)
 	p.saveScreenshot("debug-lines-light")
 	p.runActions(chromedp.Click(`[data-do="pause"]`))
-	count := eval[int](p, `document.querySelectorAll("#stream pre").length`)
+	count := p.eval[int](`document.querySelectorAll("#stream pre").length`)
 	p.waitUntil("time passes", "(window.since ??= performance.now(), performance.now() - since > 3500)")
-	if now := eval[int](p, `document.querySelectorAll("#stream pre").length`); now != count || eval[string](p, `document.querySelector('[data-do="pause"]').textContent`) != "Resume" {
+	if now := p.eval[int](`document.querySelectorAll("#stream pre").length`); now != count || p.eval[string](`document.querySelector('[data-do="pause"]').textContent`) != "Resume" {
 		t.Errorf("a paused stream went from %d to %d lines", count, now)
 	}
-	p.runActions(chromedp.Focus("[data-search]"), input.InsertText("no line has this"))
+	p.runActions(chromedp.Focus("[data-search]"), insertText("no line has this"))
 	p.waitUntil("no line is left", `document.querySelectorAll("#stream pre").length === 0`)
 	p.checkAccessibility()
 	p.runActions(chromedp.Click(`[data-do="clear"]`))
 	p.waitUntil("the stream is empty", `document.getElementById("stream-state").textContent.startsWith("Paused at 0 lines")`)
-	if url := eval[string](p, "location.search"); !strings.Contains(url, "q=no+line") {
+	if url := p.eval[string]("location.search"); !strings.Contains(url, "q=no+line") {
 		t.Errorf("the query is %s", url)
 	}
 }
@@ -241,10 +242,10 @@ func TestGraphShowsRates(t *testing.T) {
 	p.waitUntil("samples flow along both edges", `[...document.querySelectorAll(".rate")].filter(e => /^[1-9]/.test(e.textContent)).length === 2`)
 	p.saveScreenshot("graph-rates-light")
 	p.checkAccessibility()
-	width := eval[float64](p, `document.querySelector("svg.graph").getBoundingClientRect().width`)
+	width := p.eval[float64](`document.querySelector("svg.graph").getBoundingClientRect().width`)
 	p.runActions(chromedp.Click(`[data-zoom="1.25"]`))
 	p.awaitRefreshes(1)
-	if now := eval[float64](p, `document.querySelector("svg.graph").getBoundingClientRect().width`); now < width*1.2 {
+	if now := p.eval[float64](`document.querySelector("svg.graph").getBoundingClientRect().width`); now < width*1.2 {
 		t.Errorf("the graph is %g pixels wide after zooming in and an update; it was %g", now, width)
 	}
 	p.runActions(chromedp.Click(".graph .open"), chromedp.WaitVisible(`.crumbs [href="/component/till.first"]`))

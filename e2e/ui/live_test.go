@@ -16,14 +16,14 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	p.openURL(fx.nodes["a"].url("/clustering"))
 	p.waitUntil("all nodes serve", `["a", "b", "c"].every(n => document.querySelector("#node-" + n)?.innerText.includes("serving"))`)
 	p.saveScreenshot("alive")
-	eval[bool](p, `window.same = true`)
+	p.eval[bool](`window.same = true`)
 	began := time.Now()
 	fx.nodes["c"].kill()
 	p.waitUntil("the death of c is shown", `document.querySelector("#events").innerText.includes("died")`)
 	t.Logf("the page showed the death %s after the kill", time.Since(began).Round(100*time.Millisecond))
 	p.waitUntil("its death stays a problem", `document.querySelector("#strip").innerText.includes("died")`)
 	p.waitUntil("c is listed as dead", `document.querySelector("#node-c .badge")?.innerText === "dead"`)
-	if !eval[bool](p, `window.same === true`) {
+	if !p.eval[bool](`window.same === true`) {
 		t.Error("the page was loaded again")
 	}
 	p.checkAccessibility()
@@ -86,10 +86,10 @@ func (p *tab) checkPageSize(url string) {
 	p.openURL(url)
 	p.waitUntil("the page is painted", `performance.getEntriesByType("paint").length > 0 && performance.getEntriesByType("navigation")[0].loadEventEnd > 0`)
 	const nav = `performance.getEntriesByType("navigation")[0]`
-	ms := eval[float64](p, `Math.max(`+nav+`.loadEventEnd, ...performance.getEntriesByType("paint").map(e => e.startTime))`)
-	elements, bytes := eval[int](p, `document.querySelectorAll("*").length`), eval[int](p, nav+`.decodedBodySize`)
+	ms := p.eval[float64](`Math.max(` + nav + `.loadEventEnd, ...performance.getEntriesByType("paint").map(e => e.startTime))`)
+	elements, bytes := p.eval[int](`document.querySelectorAll("*").length`), p.eval[int](nav+`.decodedBodySize`)
 	p.t.Logf("%-60s %4.0f ms, of which the server about %.0f; %d elements, %d KiB",
-		url, ms, eval[float64](p, nav+`.responseEnd - `+nav+`.requestStart`), elements, bytes>>10)
+		url, ms, p.eval[float64](nav+`.responseEnd - `+nav+`.requestStart`), elements, bytes>>10)
 	if elements > maxElements || bytes > maxBytes {
 		p.t.Errorf("%s has %d elements in %d bytes; want at most %d in %d", url, elements, bytes, maxElements, maxBytes)
 	}

@@ -79,5 +79,5 @@ func openBrowser(path, profile string) (stop func(), err error) {
 	allocator, stopAllocator := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, stopBrowser := chromedp.NewContext(allocator)
 	browser = ctx
-	return func() { stopBrowser(); stopAllocator() }, chromedp.Run(ctx)
+	return func() { stopBrowser(); stopAllocator() }, chromedp.Do(ctx)
 }

@@ -87,7 +87,7 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	p.awaitTotals("spans", "1 1 0")
 	p.waitUntil("samples are counted", `document.querySelector("#signal-samples") !== null`)
 	p.awaitText("All is well")
-	if over := eval[int](p, "document.documentElement.scrollHeight - innerHeight"); over > 0 {
+	if over := p.eval[int]("document.documentElement.scrollHeight - innerHeight"); over > 0 {
 		t.Errorf("the page is %d pixels higher than the window", over)
 	}
 	p.saveScreenshot("overview-healthy-laptop")
@@ -107,7 +107,7 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	p.waitUntil("the loss has a row", `[...document.querySelectorAll("#problems tr")].some(r =>
 		["Data lost", "otelcol.exporter.otlphttp.traces", "400", "Runbook"].every(text => r.innerText.includes(text)))`)
 	p.waitUntil("the red box says why", `document.querySelector(".graph [data-severity=lost] .cause")?.innerText.includes("400")`)
-	if over := eval[float64](p, `document.querySelector("#node-c").getBoundingClientRect().bottom - innerHeight`); over > 0 {
+	if over := p.eval[float64](`document.querySelector("#node-c").getBoundingClientRect().bottom - innerHeight`); over > 0 {
 		t.Errorf("the dead node ends %g pixels below the window", over)
 	}
 	p.checkInAllModes("overview-faults")
@@ -115,7 +115,7 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	p.setDisplayMode(phoneMode)
 	p.openURL(fx.nodes["b"].url("/components"))
 	p.awaitText("Data lost")
-	if eval[bool](p, `(e => e.scrollHeight > e.clientHeight + 1)(document.querySelector("#strip > span"))`) {
+	if p.eval[bool](`(e => e.scrollHeight > e.clientHeight + 1)(document.querySelector("#strip > span"))`) {
 		t.Error("the banner cuts the cause on a phone")
 	}
 }

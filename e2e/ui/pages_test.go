@@ -64,7 +64,7 @@ func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 func (p *tab) pauseStream() {
 	p.t.Helper()
 	p.waitUntil("items arrive", `document.querySelector("#stream pre") !== null`)
-	eval[bool](p, `document.querySelector('[data-do="pause"]').click(); true`)
+	p.eval[bool](`document.querySelector('[data-do="pause"]').click(); true`)
 }
 
 // fetchTargetQuery returns the query string for the page of an arbitrary target.

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"net/http"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/page"
-	"github.com/chromedp/chromedp"
 )
 
 var minHistory = flag.Duration("history", 0, "run the cluster for this long before the picture of the overview")
@@ -180,7 +178,7 @@ func (p *tab) awaitEvenLoad() {
 
 	end := time.Now().Add(3 * time.Minute)
 	for lastUneven := time.Now(); time.Since(lastUneven) < settlingTime; <-time.After(time.Second) {
-		text := eval[string](p, "document.body.innerText")
+		text := p.eval[string]("document.body.innerText")
 		if strings.Contains(text, "The load is even") {
 			continue
 		}
@@ -195,7 +193,7 @@ func (p *tab) awaitEvenLoad() {
 // hideElements hides the elements that match a selector, also after the page has updated itself.
 func (p *tab) hideElements(selector string) {
 	p.t.Helper()
-	eval[int](p, fmt.Sprintf(`
+	p.eval[int](fmt.Sprintf(`
 		const sheet = new CSSStyleSheet();
 		sheet.replaceSync(%q);
 		document.adoptedStyleSheets.push(sheet)`, selector+" { display: none }"))
@@ -207,16 +205,12 @@ func (p *tab) savePicture(name, last string) {
 	const margin = 10
 
 	clip := &page.Viewport{
-		Width:  eval[float64](p, "innerWidth"),
-		Height: eval[float64](p, fmt.Sprintf("Math.ceil(document.querySelector(%q).getBoundingClientRect().bottom)", last)) + margin,
+		Width:  p.eval[float64]("innerWidth"),
+		Height: p.eval[float64](fmt.Sprintf("Math.ceil(document.querySelector(%q).getBoundingClientRect().bottom)", last)) + margin,
 		Scale:  1,
 	}
 
-	var png []byte
-	p.runActions(chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		png, err = page.CaptureScreenshot().WithClip(clip).WithCaptureBeyondViewport(true).Do(ctx)
-		return err
-	}))
+	png := p.captureScreenshot(clip)
 	if err := os.WriteFile(filepath.Join(*shots, "manual-"+name+".png"), png, 0o644); err != nil {
 		p.t.Error(err)
 	}

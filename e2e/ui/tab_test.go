@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/page"
@@ -65,11 +67,15 @@ func openTab(t *testing.T, mode displayMode) *tab {
 		p.checkNoErrors()
 		cancel()
 	})
-	chromedp.ListenTarget(ctx, p.handleEvent)
-	// The tab lives as long as the context of its first Run.
-	if err := chromedp.Run(ctx, log.Enable(), network.Enable(), emulation.SetFocusEmulationEnabled(true)); err != nil {
+
+	// This opens the tab, which lives as long as ctx.
+	if err := chromedp.Listen(ctx, p.handleEvent); err != nil {
 		t.Fatalf("open a tab: %s", err)
 	}
+	p.runActions(
+		newCommand(log.Enable, cdp.Empty{}),
+		newCommand(network.Enable, network.EnableParams{}),
+		newCommand(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}))
 	p.setDisplayMode(mode)
 	return p
 }
@@ -81,8 +87,15 @@ func (p *tab) setDisplayMode(mode displayMode) {
 	if mode.dark {
 		scheme = "dark"
 	}
-	p.runActions(emulation.SetDeviceMetricsOverride(mode.width, mode.height, 1, mode.width < 500),
-		emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}))
+
+	device := emulation.SetDeviceMetricsOverrideParams{
+		Width:             mode.width,
+		Height:            mode.height,
+		DeviceScaleFactor: 1,
+		Mobile:            mode.width < 500,
+	}
+	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
+	p.runActions(newCommand(emulation.SetDeviceMetricsOverride, device), newCommand(emulation.SetEmulatedMedia, media))
 }
 
 // handleEvent records the page's errors, warnings and external requests until the test function
@@ -96,13 +109,14 @@ func (p *tab) handleEvent(event any) {
 	defer p.mu.Unlock()
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
-		p.faults = append(p.faults, "exception: "+e.ExceptionDetails.Error())
+		exception := &chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}
+		p.faults = append(p.faults, "exception: "+exception.Error())
 	case *runtime.EventConsoleAPICalled:
-		if e.Type == runtime.APITypeError || e.Type == runtime.APITypeWarning {
+		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning {
 			p.faults = append(p.faults, fmt.Sprintf("console: %s", e.Args[0].Value))
 		}
 	case *log.EventEntryAdded:
-		if e.Entry.Level == log.LevelError || e.Entry.Level == log.LevelWarning {
+		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
 			p.faults = append(p.faults, fmt.Sprintf("log: %s %s", e.Entry.Text, e.Entry.URL))
 		}
 	case *network.EventRequestWillBeSent:
@@ -133,13 +147,38 @@ func (p *tab) expectError(text string) {
 	p.expectedError = text
 }
 
-func (p *tab) runActions(actions ...chromedp.Action) {
+// newCommand returns an action that sends a command of the DevTools protocol.
+func newCommand[P, R any](command cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
+	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, command, params)
+		return err
+	})
+}
+
+func insertText(text string) chromedp.Action[chromedp.Void] {
+	return newCommand(input.InsertText, input.InsertTextParams{Text: text})
+}
+
+func runScript(script string) chromedp.Action[chromedp.Void] {
+	return chromedp.Evaluate[chromedp.Void](script)
+}
+
+// runAction returns the result of an action, or fails the test.
+func (p *tab) runAction[T any](action chromedp.Action[T]) T {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
-	if err := chromedp.Run(ctx, actions...); err != nil {
+
+	result, err := chromedp.Run(ctx, action)
+	if err != nil {
 		p.t.Fatalf("drive the browser: %s", err)
 	}
+	return result
+}
+
+func (p *tab) runActions(actions ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	p.runAction(chromedp.Steps(actions...))
 }
 
 // openURL opens a URL and waits until it is loaded.
@@ -149,12 +188,9 @@ func (p *tab) openURL(url string) {
 }
 
 // eval returns the value of a script's last expression.
-func eval[T any](p *tab, script string) (value T) {
+func (p *tab) eval[T any](script string) T {
 	p.t.Helper()
-	p.runActions(chromedp.Evaluate(script, &value, func(e *runtime.EvaluateParams) *runtime.EvaluateParams {
-		return e.WithAwaitPromise(true)
-	}))
-	return value
+	return p.runAction(chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
 }
 
 // waitUntil waits until a JavaScript condition is true, or fails the test with the text of the
@@ -163,14 +199,13 @@ func (p *tab) waitUntil(what, condition string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
-	var holds bool
 	began := time.Now()
-	if err := chromedp.Run(ctx, chromedp.Poll(condition, &holds, chromedp.WithPollingInterval(50*time.Millisecond))); err != nil {
+	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](condition, chromedp.WithPollingInterval(50*time.Millisecond))); err != nil {
 		waited := time.Since(began).Round(time.Second)
 		p.saveScreenshot("fault")
 
 		// The summary of CI quotes only the first lines of a failure.
-		text := strings.ReplaceAll(eval[string](p, "document.body.innerText"), "\n", " | ")
+		text := strings.ReplaceAll(p.eval[string]("document.body.innerText"), "\n", " | ")
 		p.t.Fatalf("%s: not within %s: %s; the page shows: %s", what, waited, err, text)
 	}
 }
@@ -182,14 +217,20 @@ func (p *tab) awaitText(text string) {
 	p.waitUntil("the page shows "+text, fmt.Sprintf("document.body.innerText.includes(%s)", quoted))
 }
 
+// captureScreenshot returns a part of the page as PNG; with a nil clip, all of it.
+func (p *tab) captureScreenshot(clip *page.Viewport) []byte {
+	p.t.Helper()
+	params := page.CaptureScreenshotParams{Clip: clip, CaptureBeyondViewport: new(true)}
+	capture := func(ctx context.Context, t *chromedp.Target) (page.CaptureScreenshotResult, error) {
+		return cdp.Call(ctx, t, page.CaptureScreenshot, params)
+	}
+	return p.runAction(capture).Data
+}
+
 // saveScreenshot saves a screenshot of the whole page.
 func (p *tab) saveScreenshot(name string) {
 	p.t.Helper()
-	var png []byte
-	p.runActions(chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		png, err = page.CaptureScreenshot().WithCaptureBeyondViewport(true).Do(ctx)
-		return err
-	}))
+	png := p.captureScreenshot(nil)
 	if err := os.WriteFile(filepath.Join(*shots, name+".png"), png, 0o644); err != nil {
 		p.t.Error(err)
 	}
@@ -210,7 +251,7 @@ func (p *tab) checkInAllModes(name string) {
 	}
 
 	p.checkStatefulElements()
-	if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
+	if strings.Contains(p.eval[string]("document.documentElement.outerHTML"), "not-for-your-eyes") {
 		p.t.Error("the page holds a password")
 	}
 }
@@ -224,12 +265,12 @@ func (p *tab) checkAccessibility() {
 // checkAxeRules fails the test for each violation of the rules with the given IDs or tags.
 func (p *tab) checkAxeRules(names ...string) {
 	p.t.Helper()
-	if !eval[bool](p, `"axe" in window`) {
-		eval[bool](p, axe+"; true")
+	if !p.eval[bool](`"axe" in window`) {
+		p.eval[bool](axe + "; true")
 	}
 
 	quoted, _ := json.Marshal(names)
-	found := eval[[]string](p, `axe.run(document, {runOnly: `+string(quoted)+`, resultTypes: ["violations"]})
+	found := p.eval[[]string](`axe.run(document, {runOnly: ` + string(quoted) + `, resultTypes: ["violations"]})
 		.then(r => r.violations.map(v => v.id + ": " + v.help + "\n" + v.nodes.slice(0, 3).map(n => "  " + n.html + "\n  " + n.failureSummary).join("\n")))`)
 	for _, f := range found {
 		p.t.Errorf("not accessible: %s", f)
@@ -239,8 +280,8 @@ func (p *tab) checkAxeRules(names ...string) {
 // checkWidth fails the test if the page is wider than the window.
 func (p *tab) checkWidth() {
 	p.t.Helper()
-	if over := eval[int](p, "document.documentElement.scrollWidth - innerWidth"); over > 0 {
-		p.t.Errorf("the page is %d pixels wider than the window; the widest:\n%s", over, eval[string](p, `
+	if over := p.eval[int]("document.documentElement.scrollWidth - innerWidth"); over > 0 {
+		p.t.Errorf("the page is %d pixels wider than the window; the widest:\n%s", over, p.eval[string](`
 			[...document.querySelectorAll("body *")].filter(e => e.getBoundingClientRect().right > innerWidth + 1 && !e.closest(".scroll, pre"))
 				.slice(0, 5).map(e => e.outerHTML.slice(0, 120)).join("\n")`))
 	}
@@ -250,7 +291,7 @@ func (p *tab) checkWidth() {
 // because a refresh may replace such an element.
 func (p *tab) checkStatefulElements() {
 	p.t.Helper()
-	for _, element := range eval[[]string](p, `
+	for _, element := range p.eval[[]string](`
 		[...document.querySelectorAll("details, form, .scroll, [data-own], [data-keep]")]
 			.filter(e => !e.closest(".manual")) // its content never changes
 			.filter(e => !e.id || document.querySelectorAll("#" + CSS.escape(e.id)).length > 1)

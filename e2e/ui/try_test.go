@@ -62,7 +62,7 @@ func TestTryRulesOpensWithAResult(t *testing.T) {
 		t.Helper()
 		p.openURL(fx.nodes["a"].url(path))
 		p.waitUntil(path+" shows "+want, fmt.Sprintf(`document.querySelector("#trial-result").innerText.includes(%q)`, want))
-		if !eval[bool](p, `document.querySelector("#tried").getBoundingClientRect().top < innerHeight / 2`) {
+		if !p.eval[bool](`document.querySelector("#tried").getBoundingClientRect().top < innerHeight / 2`) {
 			t.Errorf("%s: the result is not beside the form", path)
 		}
 	}
