@@ -41,7 +41,7 @@ services:
       - /var/lib/docker:/var/lib/docker:ro,rslave
 
   prometheus:
-    image: prom/prometheus:v3.13.2
+    image: prom/prometheus:v3.16.0
     command:
       - --config.file=/dev/null
       - --storage.tsdb.path=/prometheus

@@ -1,7 +1,7 @@
 // Module cortex builds Cortex, whose ruler and Alertmanager test package rules.
 module github.com/divvy-collector/divvy/e2e/cortex
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cel.dev/expr v0.24.0 // indirect
