@@ -1,8 +1,8 @@
 module github.com/divvy-collector/divvy/bench/peers/logs
 
-go 1.26.6
+go 1.27.0
 
-require github.com/VictoriaMetrics/VictoriaLogs v1.52.2
+require github.com/VictoriaMetrics/VictoriaLogs v1.52.5
 
 require (
 	github.com/VictoriaMetrics/VictoriaMetrics v1.146.1-0.20260630165203-c82127b6d4d1 // indirect
