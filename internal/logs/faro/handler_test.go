@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/zeebo/xxh3"
 	"go.opentelemetry.io/collector/client"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
@@ -72,7 +71,7 @@ func TestItemsBecomeLinesAndSpans(t *testing.T) {
 	const sender = " sdk_name=web app_name=shop session_id=s1 session_attr_n=7 browser_mobile=false"
 	sink.CheckLines(t,
 		`timestamp="2026-03-01 10:00:00.25 +0000 UTC" kind=log message="a \"b\"\nkind=x" level=info traceID=t1`+sender,
-		fmt.Sprint(`kind=exception type=Error value=boom stacktrace="Error: boom\n  at f (app.js:1:2)" hash=`, xxh3.HashString("boom"), sender),
+		`kind=exception type=Error value=boom stacktrace="Error: boom\n  at f (app.js:1:2)" hash=16467248012027765212`+sender,
 		`kind=measurement type=web-vitals lcp=1.500000 value_lcp=1.5`+sender,
 		`kind=event event_name=click event_data_id=buy`+sender)
 	if lset := sink.Entries()[3].Stream.Labels.String(); lset != `{job="web", kind="event"}` || got != "1 [a]" {
