@@ -3,6 +3,8 @@ package node
 import (
 	"log/slog"
 
+	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/node_exporter/collector"
 )
 
@@ -29,7 +31,7 @@ var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"dmi":                 collector.NewDMICollector,
 	"dmmultipath":         collector.NewDMMultipathCollector,
 	"drm":                 collector.NewDrmCollector,
-	"edac":                collector.NewEdacCollector,
+	"edac":                newEdacCollector,
 	"entropy":             collector.NewEntropyCollector,
 	"ethtool":             collector.NewEthtoolCollector,
 	"fibrechannel":        collector.NewFibreChannelCollector,
@@ -50,12 +52,12 @@ var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"mountstats":          collector.NewMountStatsCollector,
 	"netclass":            collector.NewNetClassCollector,
 	"netdev":              collector.NewNetDevCollector,
-	"netstat":             collector.NewNetStatCollector,
+	"netstat":             newNetstatCollector,
 	"network_route":       collector.NewNetworkRouteCollector,
 	"nfs":                 collector.NewNfsCollector,
 	"nfsd":                collector.NewNFSdCollector,
 	"ntp":                 collector.NewNtpCollector,
-	"nvme":                collector.NewNVMeCollector,
+	"nvme":                newNVMeCollector,
 	"nvmesubsystem":       collector.NewNVMeSubsystemCollector,
 	"os":                  collector.NewOSCollector,
 	"pcidevice":           collector.NewPcideviceCollector,
@@ -65,6 +67,7 @@ var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"processes":           collector.NewProcessStatCollector,
 	"qdisc":               collector.NewQdiscStatCollector,
 	"rapl":                collector.NewRaplCollector,
+	"resctrl":             collector.NewResctrlCollector,
 	"runit":               collector.NewRunitCollector,
 	"schedstat":           collector.NewSchedstatCollector,
 	"selinux":             collector.NewSelinuxCollector,
@@ -77,6 +80,7 @@ var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"swap":                collector.NewSwapCollector,
 	"sysctl":              collector.NewSysctlCollector,
 	"systemd":             collector.NewSystemdCollector,
+	"tainted":             collector.NewTaintedCollector,
 	"tapestats":           collector.NewTapestatsCollector,
 	"tcpstat":             collector.NewTCPStatCollector,
 	"textfile":            collector.NewTextFileCollector,
@@ -92,4 +96,29 @@ var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"xfs":                 collector.NewXFSCollector,
 	"zfs":                 collector.NewZFSCollector,
 	"zoneinfo":            collector.NewZoneinfoCollector,
+}
+
+// readFlag returns the value of one of node_exporter's flags.
+func readFlag(name string) string { return kingpin.CommandLine.GetFlag(name).Model().Value.String() }
+
+// newNVMeCollector discards the collector's log, which warns on every machine that a metric is
+// deprecated.
+func newNVMeCollector(*slog.Logger) (collector.Collector, error) {
+	return collector.NewNVMeCollector(slog.New(slog.DiscardHandler))
+}
+
+// An edacCollector succeeds without memory controllers, which virtual machines lack, so that alerts
+// on node_scrape_collector_success do not fire for them.
+type edacCollector struct{ collector.Collector }
+
+func newEdacCollector(log *slog.Logger) (collector.Collector, error) {
+	c, err := collector.NewEdacCollector(log)
+	return edacCollector{c}, err
+}
+
+func (c edacCollector) Update(ch chan<- prometheus.Metric) error {
+	if err := c.Collector.Update(ch); !isNoDataError(err) {
+		return err
+	}
+	return nil
 }

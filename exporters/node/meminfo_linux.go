@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/node_exporter/collector"
 )
@@ -18,7 +17,7 @@ import (
 type meminfoCollector string // path of the file
 
 func newMeminfoCollector(*slog.Logger) (collector.Collector, error) {
-	return meminfoCollector(filepath.Join(kingpin.CommandLine.GetFlag("path.procfs").Model().Value.String(), "meminfo")), nil
+	return meminfoCollector(filepath.Join(readFlag("path.procfs"), "meminfo")), nil
 }
 
 // Update reads lines such as "Active(anon):  123 kB".

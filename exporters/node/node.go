@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -59,8 +60,11 @@ const maxInFlightCollections = 3
 
 // New returns a Node. The error names the collector whose settings are wrong.
 func New(s Settings, log *slog.Logger) (*Node, error) {
-	n := &Node{flags: s.Flags, log: log}
-	defer globalFlags.Use(s.Flags)()
+	// While this flag is true, the collector cpu leaves node_cpu_frequency_hertz to cpufreq, which has no
+	// data on virtual machines. Only s.Collectors selects collectors.
+	n := &Node{flags: map[string][]string{"collector.cpufreq": {"false"}}, log: log}
+	maps.Copy(n.flags, s.Flags)
+	defer globalFlags.Use(n.flags)()
 
 	for _, name := range s.Collectors {
 		build := constructors[name]
