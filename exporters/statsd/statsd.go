@@ -148,7 +148,7 @@ func New(log *slog.Logger) *Receiver {
 		counter("events_unmapped_total", "The total number of StatsD events no mapping was found for."),
 		counters("events_error_total", "The total number of StatsD events discarded due to errors.", "reason"),
 		counters("events_total", "The total number of StatsD events seen.", "type"),
-		counters("events_conflict_total", "The total number of StatsD events with conflicting names.", "type"),
+		r.newConflictCounter(),
 		f.NewGaugeVec(prometheus.GaugeOpts{Name: "statsd_exporter_metrics_total", Help: "The total number of metrics."}, []string{"type"}))
 
 	r.registry.Registry = registry.NewRegistry(r.receivedMetrics, r.mapper)
@@ -156,11 +156,32 @@ func New(log *slog.Logger) *Receiver {
 	return r
 }
 
+// newConflictCounter leaves the label metric_name empty. Senders choose these names, and neither a
+// TTL nor the memory budget would limit their series.
+func (r *Receiver) newConflictCounter() *prometheus.CounterVec {
+	conflicts := prometheus.V2.NewCounterVec(prometheus.CounterVecOpts{
+		CounterOpts: prometheus.CounterOpts{
+			Name: "statsd_exporter_events_conflict_total",
+			Help: "The total number of StatsD events with conflicting names.",
+		},
+		VariableLabels: prometheus.ConstrainedLabels{
+			{Name: "type"},
+			{Name: "metric_name", Constraint: func(string) string { return "" }},
+		},
+	})
+	r.selfMetrics.MustRegister(conflicts)
+	return conflicts
+}
+
 // Set replaces the settings. If the mapping is invalid, the old settings remain.
 func (r *Receiver) Set(s Settings) error {
+	mapping, err := translateMapping(s.Mapping)
+	if err != nil {
+		return fmt.Errorf("mapping: %w", err)
+	}
+
 	cached := prometheus.NewRegistry()
 	var cache mapper.MetricMapperCache
-	var err error
 	switch {
 	case s.CacheSize == 0:
 	case s.CacheByUse:
@@ -189,7 +210,7 @@ func (r *Receiver) Set(s Settings) error {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.mapper.InitFromYAMLString(s.Mapping); err != nil {
+	if err := r.mapper.InitFromYAMLString(mapping); err != nil {
 		return fmt.Errorf("mapping: %w", err)
 	}
 	r.mapper.UseCache(cache)
@@ -274,7 +295,7 @@ func (r *Receiver) applyLineLocked(text string) (err error) {
 		}
 	}()
 
-	list := r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
+	list := r.parser.LineToEvents(removeExtensions(text), *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
 	events := make(chan event.Events, 1)
 	events <- list
 	close(events)
