@@ -119,6 +119,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 		InclSystemMetrics:            a.SystemMetrics,
 		InclMetricsForEmptyDatabases: true,
 		RedactConfigMetrics:          true,
+		ExcludeCommandlogMetrics:     true, // it needs COMMAND INFO, which an ACL may forbid
 		SetClientName:                a.SetClientName,
 		IsTile38:                     a.IsTile38,
 		IsCluster:                    a.IsCluster,
@@ -189,7 +190,7 @@ func openRedis(env component.Env, a redisArguments) (*exporting.Source, error) {
 		return nil, err
 	}
 	collector := redisErrorCollector{
-		Collector: e,
+		Collector: newRedisGroupCollector(e, a.Namespace),
 		name:      a.Namespace + "_exporter_last_scrape_error",
 		ping:      func() error { return server.ping(options, e.CreateClientTLSConfig) },
 		log:       env.Log,
@@ -240,7 +241,7 @@ type redisErrorCollector struct {
 func (c redisErrorCollector) Collect(ch chan<- prometheus.Metric) {
 	for m := range supervise.Iterate(c.Collector.Collect) {
 		var sample dto.Metric
-		isErrorMetric := strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&sample) == nil
+		isErrorMetric := hasName(m.Desc(), c.name) && m.Write(&sample) == nil
 		if isErrorMetric && sample.GetGauge().GetValue() != 0 {
 			cause := c.findCause(sample.GetLabel()[0].GetValue())
 			c.log.Error("scrape failed", "err", cmp.Or(cause, "unknown"))
@@ -251,10 +252,9 @@ func (c redisErrorCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 var (
-	// secondaryRedisError matches the errors of the exporter's second attempts. After a failed login
-	// it dials the scheme of the URL as a network, and after a failed command it uses the closed
-	// connection again.
-	secondaryRedisError = regexp.MustCompile(`unknown network rediss?$|use of closed network connection$`)
+	// secondaryRedisError matches the error of the exporter's second attempt: after a failed command
+	// it uses the closed connection again.
+	secondaryRedisError = regexp.MustCompile(`use of closed network connection$`)
 
 	// localAddress matches the part of a network error that would start a new series in each scrape.
 	localAddress = regexp.MustCompile(`\S+->`)

@@ -69,6 +69,23 @@ func TestRedisExportsServerMetrics(t *testing.T) {
 	e.scrape("", "redis_up 0", `redis_exporter_last_scrape_error{err="WRONGPASS `)
 }
 
+func TestRedisReportsNewConsumerGroups(t *testing.T) {
+	address := startRedis(t)
+	runRedisCommands(t, address, "XADD log * a 1", "XGROUP CREATE log new 0", "XGROUP CREATE log busy 0", "XREADGROUP GROUP busy me STREAMS log >")
+	startExporter(t, Redis(), `redis_addr = "`+address+`"
+		check_single_streams = ["log"]`).scrape("",
+		`redis_stream_group_entries_read{db="db0",group="new",stream="log"} 0`,
+		`redis_stream_group_entries_read{db="db0",group="busy",stream="log"} 1`)
+}
+
+func TestRedisNeedsOnlyTheDocumentedCommands(t *testing.T) {
+	address := startRedis(t, "--user", "me", "on", ">mine", "+info", "+config", "+slowlog", "+latency", "+client|setname")
+	startExporter(t, Redis(), `redis_addr = "redis://me:mine@`+address+`"`).scrape("", "redis_up 1")
+	if denied := strings.TrimSpace(runRedisCommands(t, address, "ACL LOG")); denied != "" {
+		t.Errorf("the server has denied a command:\n%s", denied)
+	}
+}
+
 func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
 	dir := t.TempDir()
 	socket := filepath.Join(dir, "s")
