@@ -39,14 +39,24 @@ func guardCredentials(next http.Handler, list []exporting.Target, usesCredential
 // loginPattern matches probe payloads that appear to contain credentials.
 var loginPattern = regexp.MustCompile(`(?i)pass|pwd|auth|login|token|secret|key`)
 
+// hasBlackboxCredentials includes the prober unix, because a local socket trusts divvy's user.
 func hasBlackboxCredentials(m blackbox.Module) bool {
-	c := m.HTTP.HTTPClientConfig
-	hasCertificate := func(t config.TLSConfig) bool { return t.Cert != "" || t.CertFile != "" }
-	return c.BasicAuth != nil || c.Authorization != nil || c.OAuth2 != nil || c.BearerToken != "" || c.BearerTokenFile != "" || c.HTTPHeaders != nil ||
-		redact.HasCredentials(m.HTTP.Headers) || loginPattern.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
-		slices.ContainsFunc(m.TCP.QueryResponse, func(q blackbox.QueryResponse) bool { return loginPattern.MatchString(q.Send) }) ||
-		slices.ContainsFunc([]config.TLSConfig{c.TLSConfig, m.TCP.TLSConfig, m.GRPC.TLSConfig, m.DNS.TLSConfig}, hasCertificate)
+	isLogin := func(q blackbox.QueryResponse) bool { return loginPattern.MatchString(q.Send) }
+	hasHeaders := redact.HasCredentials(m.HTTP.Headers) || len(m.Websocket.Headers.Headers) > 0 || len(m.GRPC.Metadata) > 0
+	hasPayload := loginPattern.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
+		slices.ContainsFunc(slices.Concat(m.TCP.QueryResponse, m.Websocket.QueryResponse), isLogin)
+
+	return m.Prober == "unix" || hasHeaders || hasPayload ||
+		hasClientCredentials(m.HTTP.HTTPClientConfig) || hasClientCredentials(m.Websocket.HTTPClientConfig) ||
+		slices.ContainsFunc([]config.TLSConfig{m.TCP.TLSConfig, m.GRPC.TLSConfig, m.DNS.TLSConfig}, hasCertificate)
 }
+
+func hasClientCredentials(c config.HTTPClientConfig) bool {
+	hasToken := c.Authorization != nil || c.OAuth2 != nil || c.BearerToken != "" || c.BearerTokenFile != ""
+	return hasToken || c.BasicAuth != nil || c.HTTPHeaders != nil || hasCertificate(c.TLSConfig)
+}
+
+func hasCertificate(t config.TLSConfig) bool { return t.Cert != "" || t.CertFile != "" }
 
 // hasSNMPCredentials reports whether a has credentials other than the default community "public".
 func hasSNMPCredentials(a *snmp.Auth) bool {

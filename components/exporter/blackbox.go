@@ -2,23 +2,22 @@ package exporter
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/prometheus/blackbox_exporter/config"
 	"github.com/prometheus/blackbox_exporter/prober"
 	"github.com/prometheus/common/promslog"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -74,27 +73,6 @@ func (a *blackboxArguments) buildTargets() ([]exporting.Target, error) {
 	return list, err
 }
 
-// parseBlackboxModules parses modules as blackbox_exporter does, and their cipher suites.
-func parseBlackboxModules(text string) (*config.Config, error) {
-	rest, suites, err := cutCipherSuites(text)
-	if err != nil {
-		return nil, explainModulesError([]byte(text), err)
-	}
-
-	c := new(config.Config)
-	d := yaml.NewDecoder(strings.NewReader(rest))
-	d.KnownFields(true)
-	if err := d.Decode(c); err != nil {
-		return nil, explainModulesError([]byte(text), err)
-	}
-
-	for name, module := range c.Modules {
-		httpauth.SetCipherSuites(&module.HTTP.HTTPClientConfig.TLSConfig, suites[name])
-		c.Modules[name] = module
-	}
-	return c, nil
-}
-
 func openBlackbox(env component.Env, a blackboxArguments) (*exporting.Source, error) {
 	text := a.Config.Value
 	if a.ConfigFile != "" {
@@ -119,16 +97,42 @@ func openBlackbox(env component.Env, a blackboxArguments) (*exporting.Source, er
 		}
 	}
 
-	level := promslog.NewLevel() // the log level of probes
-	if err := level.Set("debug"); err != nil {
-		return nil, err
-	}
 	probe := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), nil, nil, &promslog.Config{Level: level, Writer: io.Discard})
+		// The handler decodes a target without a scheme once more, which would change "%2F" and "+".
+		params := r.URL.Query()
+		params.Set("target", url.QueryEscape(params.Get("target")))
+		prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), params, nil, newProbeLogConfig(env.Log))
 	})
 
 	usesCredentials := func(q url.Values) bool {
 		return hasBlackboxCredentials(modules.Modules[cmp.Or(q.Get("module"), "http_2xx")])
 	}
 	return &exporting.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(probe, targets, usesCredentials)}, nil
+}
+
+// newProbeLogConfig sends the errors of a probe to log. The prober's own debug messages stay off,
+// because they quote the lines that it sends, such as passwords.
+func newProbeLogConfig(log *slog.Logger) *promslog.Config {
+	c := &promslog.Config{Level: promslog.NewLevel(), Format: promslog.NewFormat(), Writer: probeLog{log}}
+	_ = c.Format.Set("json")
+	return c
+}
+
+// A probeLog logs each JSON record at the level debug, since probe_success reports a failed probe.
+type probeLog struct{ log *slog.Logger }
+
+func (p probeLog) Write(record []byte) (int, error) {
+	var fields map[string]any
+	if err := json.Unmarshal(record, &fields); err != nil {
+		return 0, err
+	}
+
+	var attrs []any
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains([]string{slog.TimeKey, slog.LevelKey, slog.SourceKey, slog.MessageKey}, key) {
+			attrs = append(attrs, key, fields[key])
+		}
+	}
+	p.log.Debug(fmt.Sprint(fields[slog.MessageKey]), attrs...)
+	return len(record), nil
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/prometheus/blackbox_exporter/config"
 	"github.com/prometheus/blackbox_exporter/prober"
-	"github.com/prometheus/common/promslog"
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
@@ -120,7 +119,7 @@ func FuzzICMPResponse(f *testing.F) {
 		r.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", "8")
 		fuzztest.CheckAllocation(t, len(mask), func() {
 			run(func() {
-				prober.Handler(w, r, modules, discardLog, new(prober.ResultHistory), 0, nil, nil, nil, promslog.NewLevel())
+				prober.Handler(w, r, modules, discardLog, new(prober.ResultHistory), 0, nil, nil, newProbeLogConfig(discardLog))
 			})
 		})
 		if page := w.Body.String(); !strings.Contains(page, "\nprobe_success 1") || pending.Load() != nil {
