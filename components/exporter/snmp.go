@@ -10,11 +10,11 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/snmp_exporter/config"
-	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/exporters/snmp"
 	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/internal/exporters/snmpconfig"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -74,7 +74,7 @@ func (a *snmpArguments) Validate() error {
 		errs = append(errs, fmt.Errorf("config_merge_strategy must be replace or merge, not %q", a.Merge))
 	}
 
-	if err := yaml.UnmarshalStrict([]byte(a.Config.Value), new(config.Config)); err != nil {
+	if _, err := snmpconfig.Parse([]byte(a.Config.Value)); err != nil {
 		errs = append(errs, explainModulesError([]byte(a.Config.Value), err))
 	}
 	return errors.Join(errs...)
@@ -116,8 +116,8 @@ func (a *snmpArguments) loadConfig() (*config.Config, error) {
 		return snmp.Known(), nil
 	}
 
-	custom := new(config.Config)
-	if err := yaml.UnmarshalStrict(text, custom); err != nil {
+	custom, err := snmpconfig.Parse(text)
+	if err != nil {
 		return nil, explainModulesError(text, err)
 	}
 	if a.Merge == "merge" {

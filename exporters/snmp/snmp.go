@@ -1,8 +1,8 @@
 // Package snmp exports the metrics of SNMP devices, using the collector of snmp_exporter.
 //
 // Modules define the variables to request, and auths the credentials. The built-in ones are in
-// snmp.yml.gz, which must match the version of snmp_exporter in go.mod: copy its snmp.yml and
-// compress it with gzip -9n.
+// snmp.yml.gz, which is compressed with gzip -9n. Add only the new modules of snmp_exporter's
+// snmp.yml to it: in the existing ones, its releases change units and labels and remove metrics.
 package snmp
 
 import (
@@ -24,9 +24,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/prometheus/snmp_exporter/collector"
 	"github.com/prometheus/snmp_exporter/config"
-	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/exporters/flags"
+	"github.com/divvy-collector/divvy/internal/exporters/snmpconfig"
 )
 
 //go:embed snmp.yml.gz
@@ -52,9 +52,9 @@ func Known() *config.Config {
 	}
 
 	text, err := io.ReadAll(r)
-	c := new(config.Config)
+	var c *config.Config
 	if err == nil {
-		err = yaml.UnmarshalStrict(text, c)
+		c, err = snmpconfig.Parse(text)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("BUG: snmp.yml.gz: %v", err))
