@@ -116,7 +116,7 @@ func newMySQLScript() fuzztest.Script {
 		return encodeMySQLPackets(1, append(payloads, eof, row, eof)...)
 	}
 	return addGreeting(newScript(nil,
-		"", encodeMySQLPackets(0, "\x0a8.0.36\x00"+be32(1)+"12345678\x00\xff\xf7\x21\x02\x00\xff\x81\x15"+zeros(10)+"123456789012\x00mysql_native_password\x00"),
+		"", encodeMySQLPackets(0, "\x0a8.0.36\x00"+be32(1)+"12345678\x00\xff\xf7\x21\x02\x00\xff\x80\x15"+zeros(10)+"123456789012\x00mysql_native_password\x00"),
 		"mysql_native_password", encodeMySQLPackets(2, ok),
 		"SET ", encodeMySQLPackets(1, ok),
 		"@@version", result("", "8.0.36"),
