@@ -71,10 +71,10 @@ func newQueryRoute(operation, result string) fuzztest.Route {
 	return newRoute("="+operation, fmt.Sprintf("<R><%sResult>%s</%[1]sResult></R>", operation, result))
 }
 
-var ec2Instances = newRoute("=DescribeInstances", `<R><reservationSet><item><ownerId>1</ownerId><instancesSet><item><instanceId>i</instanceId><imageId>a</imageId>
+var ec2Instances = newRoute("=DescribeInstances", `<DescribeInstancesResponse><reservationSet><item><ownerId>1</ownerId><instancesSet><item><instanceId>i</instanceId><imageId>a</imageId>
 <instanceState><name>running</name></instanceState><placement><availabilityZone>z</availabilityZone></placement><privateIpAddress>10.0.0.1</privateIpAddress>
 <vpcId>v</vpcId><subnetId>s</subnetId><networkInterfaceSet><item><subnetId>s</subnetId><attachment><deviceIndex>0</deviceIndex></attachment></item></networkInterfaceSet>
-<tagSet><item><key>a</key><value>b</value></item></tagSet></item></instancesSet></item></reservationSet></R>`)
+<tagSet><item><key>a</key><value>b</value></item></tagSet></item></instancesSet></item></reservationSet></DescribeInstancesResponse>`)
 
 func startECS(t testing.TB, arguments string) *fuzzedRegistry {
 	const task = `"taskArn":"t","taskDefinitionArn":"d","availabilityZone":"z","desiredStatus":"RUNNING","lastStatus":"RUNNING","tags":[{"key":"a","value":"b"}]`
@@ -85,7 +85,7 @@ func startECS(t testing.TB, arguments string) *fuzzedRegistry {
 		newRoute(".DescribeServices", `{"services":[{"serviceArn":"s","serviceName":"web","status":"ACTIVE","createdAt":1.5}]}`),
 		newRoute(".DescribeContainerInstances", `{"containerInstances":[{"containerInstanceArn":"c","ec2InstanceId":"i"}]}`),
 		newRoute(".ListClusters", `{"clusterArns":["arn:cluster/shop"]}`), newRoute(".ListServices", `{"serviceArns":["s"]}`), newRoute(".ListTasks", `{"taskArns":["t"]}`),
-		newRoute("=DescribeNetworkInterfaces", `<R><networkInterfaceSet><item><networkInterfaceId>e</networkInterfaceId><association><publicIp>10.0.0.3</publicIp></association></item></networkInterfaceSet></R>`),
+		newRoute("=DescribeNetworkInterfaces", `<DescribeNetworkInterfacesResponse><networkInterfaceSet><item><networkInterfaceId>e</networkInterfaceId><association><publicIp>10.0.0.3</publicIp></association></item></networkInterfaceSet></DescribeNetworkInterfacesResponse>`),
 		ec2Instances)
 }
 
@@ -116,7 +116,7 @@ func startAWSRegistries(t testing.TB) []*fuzzedRegistry {
 <DBClusterMembers><DBClusterMember><DBInstanceIdentifier>i</DBInstanceIdentifier><IsClusterWriter>true</IsClusterWriter></DBClusterMember></DBClusterMembers></DBCluster></DBClusters>`),
 			newQueryRoute("DescribeDBInstances", `<DBInstances><DBInstance><DBInstanceIdentifier>i</DBInstanceIdentifier><Endpoint><Address>a</Address><Port>1</Port></Endpoint>
 <DBSubnetGroup><DBSubnetGroupName>g</DBSubnetGroupName></DBSubnetGroup><InstanceCreateTime>2020-01-01T00:00:00Z</InstanceCreateTime></DBInstance></DBInstances>`)),
-		startAWS(t, "ec2", "", ec2Instances, newRoute("=DescribeAvailabilityZones", `<R><availabilityZoneInfo><item><zoneName>z</zoneName><zoneId>1</zoneId></item></availabilityZoneInfo></R>`)),
+		startAWS(t, "ec2", "", ec2Instances, newRoute("=DescribeAvailabilityZones", `<DescribeAvailabilityZonesResponse><availabilityZoneInfo><item><zoneName>z</zoneName><zoneId>1</zoneId></item></availabilityZoneInfo></DescribeAvailabilityZonesResponse>`)),
 		startAWS(t, "lightsail", "", newRoute(".GetInstances", `{"instances":[{"name":"n","privateIpAddress":"10.0.0.1","blueprintId":"b","bundleId":"b","supportCode":"s",
 "location":{"availabilityZone":"z"},"state":{"name":"running"},"ipv6Addresses":["::1"],"tags":[{"key":"a","value":"b"}]}]}`)),
 	}

@@ -52,9 +52,9 @@ func listOperations() []fuzzedOperation {
 		{formatDiscoveryJob("ApiGateway"), "/v2/apis", `{"items":[{"apiId":"i","name":"n"}]}`},
 		{formatDiscoveryJob("DMS"), ".DescribeReplicationInstances", `{"ReplicationInstances":[{"ReplicationInstanceArn":"i","ReplicationInstanceIdentifier":"n"}]}`},
 		{formatDiscoveryJob("DMS"), ".DescribeReplicationTasks", `{"ReplicationTasks":[{"ReplicationInstanceArn":"i","ReplicationTaskArn":"t"}]}`},
-		{formatDiscoveryJob("EC2Spot"), "=DescribeSpotFleetRequests", `<R><spotFleetRequestConfigSet><item><spotFleetRequestId>s</spotFleetRequestId>` + tags + `</item></spotFleetRequestConfigSet></R>`},
-		{formatDiscoveryJob("TransitGateway"), "=DescribeTransitGatewayAttachments", `<R><transitGatewayAttachments><item><transitGatewayId>g</transitGatewayId>
-<transitGatewayAttachmentId>a</transitGatewayAttachmentId>` + tags + `</item></transitGatewayAttachments></R>`},
+		{formatDiscoveryJob("EC2Spot"), "=DescribeSpotFleetRequests", `<DescribeSpotFleetRequestsResponse><spotFleetRequestConfigSet><item><spotFleetRequestId>s</spotFleetRequestId>` + tags + `</item></spotFleetRequestConfigSet></DescribeSpotFleetRequestsResponse>`},
+		{formatDiscoveryJob("TransitGateway"), "=DescribeTransitGatewayAttachments", `<DescribeTransitGatewayAttachmentsResponse><transitGatewayAttachments><item><transitGatewayId>g</transitGatewayId>
+<transitGatewayAttachmentId>a</transitGatewayAttachmentId>` + tags + `</item></transitGatewayAttachments></DescribeTransitGatewayAttachmentsResponse>`},
 		{formatDiscoveryJob("Prometheus"), "/workspaces", `{"workspaces":[{"arn":"w","tags":{"a":"b"}}]}`},
 		{formatDiscoveryJob("StorageGateway"), ".ListGateways", `{"Gateways":[{"GatewayId":"g","GatewayName":"n","GatewayARN":"a"}]}`},
 		{formatDiscoveryJob("StorageGateway"), ".ListTagsForResource", `{` + taggedItem + `}`},

@@ -30,11 +30,11 @@ func serveEC2API(w http.ResponseWriter, r *http.Request) {
 	case !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/ec2/"):
 		w.WriteHeader(http.StatusForbidden)
 	case tagsRequest && r.FormValue("NextToken") == "":
-		fmt.Fprint(w, "<R><tagSet>"+team+"<item><key>Name</key></item></tagSet><nextToken>2</nextToken></R>")
+		fmt.Fprint(w, "<DescribeTagsResponse><tagSet>"+team+"<item><key>Name</key></item></tagSet><nextToken>2</nextToken></DescribeTagsResponse>")
 	case tagsRequest:
-		fmt.Fprint(w, "<R><tagSet>"+cluster+"</tagSet></R>")
+		fmt.Fprint(w, "<DescribeTagsResponse><tagSet>"+cluster+"</tagSet></DescribeTagsResponse>")
 	case action == "DescribeInstances" && r.FormValue("InstanceId.1") == "i-1":
-		fmt.Fprint(w, "<R><reservationSet><item><ownerId>2</ownerId><instancesSet><item><tagSet>"+team+cluster+"</tagSet></item></instancesSet></item></reservationSet></R>")
+		fmt.Fprint(w, "<DescribeInstancesResponse><reservationSet><item><ownerId>2</ownerId><instancesSet><item><tagSet>"+team+cluster+"</tagSet></item></instancesSet></item></reservationSet></DescribeInstancesResponse>")
 	default:
 		w.WriteHeader(http.StatusForbidden)
 	}
