@@ -47,7 +47,7 @@ func TestCadvisorExportsCgroupMetrics(t *testing.T) {
 		containerd_host = "/none"
 		`
 	e := startExporter(t, Cadvisor(), noRuntimes)
-	e.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{")
+	e.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{", "container_fs_limit_bytes{")
 	e.update(noRuntimes + `enabled_metrics = ["memory"]`)
 	e.scrape("", "container_memory_usage_bytes{")
 	e.update(noRuntimes + `disabled_metrics = ["disk"]`) // enables resctrl

@@ -18,6 +18,12 @@ import (
 	"github.com/google/cadvisor/lib/container/crio"
 	"github.com/google/cadvisor/lib/container/systemd"
 	"github.com/google/cadvisor/lib/fs"
+	"github.com/google/cadvisor/lib/fs/btrfs"
+	"github.com/google/cadvisor/lib/fs/nfs"
+	"github.com/google/cadvisor/lib/fs/overlay"
+	"github.com/google/cadvisor/lib/fs/tmpfs"
+	"github.com/google/cadvisor/lib/fs/vfs"
+	"github.com/google/cadvisor/lib/fs/zfs"
 	"github.com/google/cadvisor/lib/manager"
 	"github.com/google/cadvisor/lib/watcher"
 	"github.com/google/cadvisor/perf"
@@ -35,10 +41,23 @@ var plugins = map[string]container.Plugin{
 	"systemd":    systemd.NewPlugin(),
 }
 
+// fileSystems has the types of file systems by name. cAdvisor reports no usage for other types.
+var fileSystems = map[string]fs.FsPlugin{
+	"btrfs":   btrfs.NewPlugin(),
+	"nfs":     nfs.NewPlugin(),
+	"overlay": overlay.NewPlugin(),
+	"tmpfs":   tmpfs.NewPlugin(),
+	"vfs":     vfs.NewPlugin(),
+	"zfs":     zfs.NewPlugin(),
+}
+
 // registerPlugins registers the plugins once.
 var registerPlugins = sync.OnceValue(func() (err error) {
 	manager.PerfManagerFactory = perf.NewManager
 
+	for name, p := range fileSystems {
+		err = errors.Join(err, fs.RegisterPlugin(name, p))
+	}
 	for name, p := range plugins {
 		err = errors.Join(err, container.RegisterPlugin(name, p))
 	}
