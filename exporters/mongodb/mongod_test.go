@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"testing"
 
-	"go.mongodb.org/mongo-driver/bson"
-	"go.mongodb.org/mongo-driver/mongo"
-	"go.mongodb.org/mongo-driver/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
@@ -29,7 +29,7 @@ func TestRealServerReportsItsDocuments(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = server.Wait() })
 	uri := "mongodb://127.0.0.1:" + port
-	client, err := mongo.Connect(t.Context(), options.Client().ApplyURI(uri))
+	client, err := mongo.Connect(options.Client().ApplyURI(uri))
 	if err != nil {
 		t.Fatal(err)
 	}

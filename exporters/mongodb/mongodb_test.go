@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.mongodb.org/mongo-driver/bson"
+	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"go.mongodb.org/mongo-driver/bson"
+	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
