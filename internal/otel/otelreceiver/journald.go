@@ -14,9 +14,9 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 )
 
-// Journald returns the factory of the Collector's receiver for journalctl. That receiver saves the
-// cursor of an entry before it forwards the entry; this one saves it afterwards. It needs the
-// feature gate stanza.synchronousLogEmitter.
+// Journald returns the factory of the Collector's receiver for journalctl. That receiver forwards each
+// entry alone, and saves its cursor even after an error; this one saves the cursor of an accepted
+// batch. It needs the feature gate stanza.synchronousLogEmitter.
 func Journald() receiver.Factory {
 	library := journaldreceiver.NewFactory()
 	create := func(
@@ -88,7 +88,7 @@ func (in journalInput) SetOutputs(all []operator.Operator) error {
 // Start implements operator.Operator.
 func (in journalInput) Start(storage operator.Persister) error {
 	in.batcher.cursor.Persister = storage
-	return in.Operator.Start(in.batcher.cursor)
+	return in.Operator.Start(journalStorage{in.batcher.cursor, in.batcher})
 }
 
 // Stop waits until the current batch has been forwarded, because the storage is closed next.
@@ -97,8 +97,20 @@ func (in journalInput) Stop() error {
 	return in.Operator.Stop()
 }
 
-// A journalCursor is an operator.Persister that delays a write until the entries have been forwarded.
-// The input calls Set and then passes the entry to its output, on one goroutine.
+// A journalStorage is the operator.Persister of the library's input. The input passes an entry to its
+// output and then calls Set, on one goroutine.
+type journalStorage struct {
+	*journalCursor
+	batcher *journalBatcher
+}
+
+// Set adds the entry that was read last to the batch.
+func (s journalStorage) Set(ctx context.Context, key string, cursor []byte) error {
+	s.batcher.addPending(ctx, key, cursor)
+	return nil
+}
+
+// A journalCursor delays the write of a cursor until the entries have been forwarded.
 type journalCursor struct {
 	operator.Persister
 
@@ -110,27 +122,22 @@ type journalCursor struct {
 
 // Get returns the cursor after which a new journalctl starts.
 func (c *journalCursor) Get(ctx context.Context, key string) ([]byte, error) {
-	if _, latest := c.getLatest(); latest != nil {
+	if latest := c.getLatest(); latest != nil {
 		return latest, nil
 	}
 	return c.Persister.Get(ctx, key)
 }
 
-// Set records a cursor in memory. It ignores the entries that a stopped input still reads.
-func (c *journalCursor) Set(ctx context.Context, key string, cursor []byte) error {
+func (c *journalCursor) setLatest(key string, cursor []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-
-	if ctx.Err() == nil {
-		c.key, c.latest = key, cursor
-	}
-	return nil
+	c.key, c.latest = key, cursor
 }
 
-func (c *journalCursor) getLatest() (key string, cursor []byte) {
+func (c *journalCursor) getLatest() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.key, c.latest
+	return c.latest
 }
 
 // forward passes d to next, and records the result for save.

@@ -25,7 +25,8 @@ const journalStopTimeout = time.Second
 // entry cost ten times the CPU time of reading it.
 type journalBatcher struct {
 	operator.Operator
-	cursor *journalCursor
+	cursor  *journalCursor
+	pending *entry.Entry // awaits its cursor; only the input's goroutine uses it
 
 	mu      sync.Mutex // held during a flush, which blocks the input
 	entries []*entry.Entry
@@ -33,16 +34,23 @@ type journalBatcher struct {
 	timer   *time.Timer // flushes entries
 }
 
-// Process adds an entry to the batch. ctx is done when the input stops.
-func (b *journalBatcher) Process(ctx context.Context, e *entry.Entry) error {
+// Process keeps an entry until addPending.
+func (b *journalBatcher) Process(_ context.Context, e *entry.Entry) error {
+	b.pending = e
+	return nil
+}
+
+// addPending adds the pending entry to the batch, with its cursor. ctx is done when the input stops.
+func (b *journalBatcher) addPending(ctx context.Context, key string, cursor []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	if ctx.Err() != nil {
-		return nil // the next input reads this entry again
+		return // the next input reads this entry again
 	}
-	b.entries = append(b.entries, e)
-	_, b.last = b.cursor.getLatest()
+	b.entries = append(b.entries, b.pending)
+	b.last = cursor
+	b.cursor.setLatest(key, cursor)
 
 	switch len(b.entries) {
 	case 1:
@@ -50,7 +58,6 @@ func (b *journalBatcher) Process(ctx context.Context, e *entry.Entry) error {
 	case maxJournalBatch:
 		b.flushLocked(ctx)
 	}
-	return nil
 }
 
 func (b *journalBatcher) flushUnlessStopped(ctx context.Context) {
