@@ -21,6 +21,7 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/zap"
 
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
 )
@@ -171,6 +172,34 @@ func TestKnownEdgesContinueWhileNewOnesAreIgnored(t *testing.T) {
 		h.setLive(0)
 		call("a", "d", "a>b a>d c>d", 2)
 	})
+}
+
+func TestEdgesOfLinkedConsumersAreCharged(t *testing.T) {
+	h := newTestHost()
+	f := &edgeFilter{unpaired: cache.New[callID, edgeSide](10, 1<<20)}
+	f.known.start(h)
+	defer f.known.release()
+
+	trace := byte(0)
+	send := func(producer, consumer string) (admitted int) {
+		trace += 2
+		data := ptrace.NewTraces()
+		addSpan(data, producer, trace, ptrace.SpanKindClient)
+		addSpan(data, consumer, trace+1, ptrace.SpanKindConsumer)
+		link := data.ResourceSpans().At(1).ScopeSpans().At(0).Spans().At(0).Links().AppendEmpty()
+		link.SetTraceID(pcommon.TraceID{trace})
+		link.SetSpanID(pcommon.SpanID{1})
+
+		f.removeRejected(data)
+		return data.SpanCount()
+	}
+
+	send("a", "b")
+	send("c", "d")
+	h.setLive(limit)
+	if known, unknown := send("a", "b"), send("a", "d"); known != 2 || unknown != 1 {
+		t.Errorf("admitted %d spans of a known edge and %d of a new one; want 2 and 1", known, unknown)
+	}
 }
 
 func TestNewTracesAreRetriedWhileKnownOnesContinue(t *testing.T) {

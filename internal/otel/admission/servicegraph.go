@@ -125,6 +125,20 @@ func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
 		return false
 	}
 
+	if span.Kind() != ptrace.SpanKindConsumer || span.Links().Len() == 0 {
+		return f.admitPair(id, own)
+	}
+
+	for _, link := range span.Links().All() { // they name its producers
+		if !f.admitPair(callID{link.TraceID(), link.SpanID()}, own) {
+			return false
+		}
+	}
+	return true
+}
+
+// admitPair admits the edge of a call if its other side is known, and otherwise stores this side.
+func (f *edgeFilter) admitPair(id callID, own edgeSide) bool {
 	if other, ok := f.unpaired.Get(id); ok && other.isServer != own.isServer {
 		return f.admitEdge(own.hash+other.hash, own.bytes+other.bytes)
 	}
