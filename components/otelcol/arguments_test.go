@@ -165,7 +165,17 @@ func (k *kind) defaultValue(p blockLocation, f field) any {
 	if err := c.Marshal(cfg); err != nil {
 		return err
 	}
-	return c.Get(strings.Join(append(slices.Clone(p.key), f.key...), "::"))
+
+	get := func(key ...string) any { return c.Get(strings.Join(slices.Concat(p.key, key), "::")) }
+	switch f.name {
+	case "idle_conn_timeout", "idle_timeout", "max_idle_conns", "max_idle_conns_per_host":
+		return get("keepalive", f.name)
+	case "keep_alives_enabled":
+		return get("keepalive") != nil
+	case "disable_keep_alives":
+		return get("keepalive") == nil
+	}
+	return get(f.key...)
 }
 
 // equalDefault compares a default of the manual with one of a configuration.
@@ -239,13 +249,11 @@ var deviations = map[string]string{
 	".spike_limit":                               setOnCreation,
 	"cors.allowed_headers":                       setOnCreation,
 	".compression_algorithms":                    setOnCreation,
-	".database_name_attribute":                   setOnCreation,
-	".database_name_attributes":                  setOnCreation,
+	".database_name_attribute":                   "it is an element of database_name_attributes",
 	".initial_value":                             "auto is zero",
 	".latency_histogram_buckets":                 setOnCreation,
 	".max_request_body_size":                     setOnCreation,
 	".metrics_flush_interval":                    setOnCreation,
-	".virtual_node_peer_attributes":              setOnCreation,
 	"explicit.buckets":                           "the same, written in another way",
 	"queue.sizer":                                "no effect: the store replaces the upstream queue",
 	"enforcement_policy.min_time":                setOnCreation,

@@ -77,7 +77,7 @@ func decodeBlock(t *testing.T, k *kind, text []byte) any {
 }
 
 // overriddenSettings keep their values in divvy: servers have timeouts, and retries do not end.
-var overriddenSettings = regexp.MustCompile(`(idle_timeout|read_header_timeout|write_timeout|keep_alives_enabled|read_buffer_size|max_packet_size|max_elapsed_time)$`)
+var overriddenSettings = regexp.MustCompile(`(idle_timeout|read_header_timeout|write_timeout|read_buffer_size|max_packet_size|max_elapsed_time)$`)
 
 func flattenConfig(t *testing.T, cfg any) map[string]string {
 	c, flat := confmap.New(), map[string]string{}

@@ -124,6 +124,9 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 
 // checkSyslogEndpoint reports a host with a scheme or a port.
 func checkSyslogEndpoint(m values) error {
+	if strings.EqualFold(fmt.Sprint(m["network"]), "unixgram") {
+		return errors.New("network: unixgram is not supported; use tcp, udp or unix")
+	}
 	if _, _, err := net.SplitHostPort(fmt.Sprint(m["endpoint"])); err == nil && m["network"] != "unix" {
 		return errors.New("endpoint: write only the host, and set the port with the argument port")
 	}

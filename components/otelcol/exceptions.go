@@ -13,6 +13,7 @@ type exception struct {
 	hidden       bool                   // the field has no argument
 	hoisted      bool                   // its fields move to the enclosing block
 	hasSwitches  bool                   // the argument is a map: see switchesType
+	ignored      []string               // switches that upstream lacks; the kind's adjust removes them
 	defaultValue any                    // the argument's default, if it differs from upstream
 	typ          reflect.Type           // the argument's type
 	convert      func(any) (any, error) // converts the argument to the upstream value
@@ -46,16 +47,14 @@ var exceptions = map[string]exception{
 	"confighttp.ClientConfig.read_buffer_size":      {typ: stringType, convert: toBytes},
 	"confighttp.ClientConfig.write_buffer_size":     {typ: stringType, convert: toBytes},
 	"confighttp.ServerConfig.max_request_body_size": {typ: stringType, convert: toBytes},
-	"confighttp.ServerConfig.idle_timeout":          {defaultValue: "1m"},
+	"otelcol.serverKeepalive.idle_timeout":          {defaultValue: "1m"},
 	"confighttp.ServerConfig.read_header_timeout":   {defaultValue: "1m"},
 	"confighttp.ServerConfig.write_timeout":         {defaultValue: "30s"},
-	"confighttp.ServerConfig.keep_alives_enabled":   {defaultValue: true},
-	"confighttp.ServerConfig.keepalive":             {hidden: true}, // another form of Alloy's arguments
+	"otelcol.serverKeepalive.keep_alives_enabled":   {defaultValue: true},
+	"confighttp.ServerConfig.keepalive":             {hidden: true}, // see removedByType
 	"confighttp.ClientConfig.keepalive":             {hidden: true},
 	"confighttp.ServerConfig.auth":                  {typ: reflect.TypeFor[Handler](), convert: toAuthConfig},
 	"configtls.ClientConfig.server_name_override":   {name: "server_name"},
-	"configtls.TPMConfig.auth":                      {typ: secretType},
-	"configtls.TPMConfig.owner_auth":                {typ: secretType},
 	"configgrpc.ClientConfig.endpoint":              {convert: checkGRPCEndpoint},
 	"configgrpc.ClientConfig.compression":           {convert: requireOneOf("", "none", "gzip", "snappy", "zstd")},
 	"confignet.AddrConfig.endpoint":                 {convert: requirePort},
@@ -80,13 +79,17 @@ var exceptions = map[string]exception{
 	"metadata.MetricsBuilderConfig.resource_attributes": {hasSwitches: true},
 
 	// middlewares and profiles are not supported: see listCollectorKinds
-	"configgrpc.ClientConfig.middlewares":       {hidden: true},
-	"configgrpc.ServerConfig.middlewares":       {hidden: true},
-	"confighttp.ClientConfig.middlewares":       {hidden: true},
-	"confighttp.ServerConfig.middlewares":       {hidden: true},
-	"filterprocessor.Config.profiles":           {hidden: true},
-	"filterprocessor.Config.profile_conditions": {hidden: true},
-	"otlphttpexporter.Config.profiles_endpoint": {hidden: true},
+	"configgrpc.ClientConfig.middlewares":         {hidden: true},
+	"configgrpc.ServerConfig.middlewares":         {hidden: true},
+	"confighttp.ClientConfig.middlewares":         {hidden: true},
+	"confighttp.ServerConfig.middlewares":         {hidden: true},
+	"configgrpc.ClientConfig.dialer_middleware":   {hidden: true},
+	"configgrpc.ServerConfig.listener_middleware": {hidden: true},
+	"confighttp.ClientConfig.dialer_middleware":   {hidden: true},
+	"confighttp.ServerConfig.listener_middleware": {hidden: true},
+	"filterprocessor.Config.profiles":             {hidden: true},
+	"filterprocessor.Config.profile_conditions":   {hidden: true},
+	"otlphttpexporter.Config.profiles_endpoint":   {hidden: true},
 
 	// these are not tested with divvy's listeners, storage and reloads
 	"bearertokenauthextension.Config.retry_on_failure":    {hidden: true},
@@ -96,6 +99,26 @@ var exceptions = map[string]exception{
 	"journald.Config.include_log_record_original":         {hidden: true},
 	"tcp.BaseConfig.connection_idle_timeout":              {hidden: true},
 	"tcp.BaseConfig.max_connections":                      {hidden: true},
+
+	// divvy's own queues, listeners, Kafka clients and storage of traces would ignore these
+	"configkafka.ConsumerConfig.max_decompress_batch_bytes":       {hidden: true},
+	"configkafka.ProducerConfig.max_inflight_requests_per_broker": {hidden: true},
+	"kafkaexporter.Config.signal_header":                          {hidden: true},
+	"queuebatch.PartitionConfig.cache_size":                       {hidden: true},
+	"queuebatch.PartitionConfig.idle_timeout":                     {hidden: true},
+	"tailsamplingprocessor.Config.num_shards":                     {hidden: true},
+	"tcp.BaseConfig.auth":                                         {hidden: true},
+	"udp.BaseConfig.resolve_names":                                {hidden: true},
+
+	// divvy has no extension that provides secrets
+	"basicauthextension.ClientAuthSettings.secret_provider": {hidden: true},
+	"basicauthextension.HtpasswdSettings.secret_provider":   {hidden: true},
+
+	// one upstream type serves both blocks
+	"otelcol.exporter.prometheus_server resource_constant_labels.enabled":                    {hidden: true},
+	"otelcol.exporter.prometheus_server resource_constant_labels.exclude_service_attributes": {hidden: true},
+	"otelcol.exporter.prometheus_server resource_to_telemetry_conversion.excluded":           {hidden: true},
+	"otelcol.exporter.prometheus_server resource_to_telemetry_conversion.included":           {hidden: true},
 
 	// specific to one component
 	"otlpreceiver.Config.protocols":                {hoisted: true},
@@ -113,6 +136,8 @@ var exceptions = map[string]exception{
 	"transformprocessor.Config.metric_statements":  {name: "metric_statements"},
 	"transformprocessor.Config.log_statements":     {name: "log_statements"},
 	"transformprocessor.Config.profile_statements": {hidden: true},
+	"transformprocessor.Config.flatten":            {hidden: true}, // see removedByType
+	"otelcol.transformFlatten.flatten_data":        {convert: rejectFlatten},
 	"otelcol.processor.probabilistic_sampler mode": {defaultValue: "proportional"},
 
 	"otelcol.exporter.loadbalancing protocol.otlp.sending_queue":    {name: "queue"},
@@ -128,11 +153,10 @@ var exceptions = map[string]exception{
 	"countconnector.MetricInfo.attributes": {name: "attributes"},
 
 	"configkafka.ClientConfig.auth":                      {name: "authentication"},
-	"configkafka.AuthenticationConfig.plain_text":        {name: "plaintext"},
-	"configkafka.PlainTextConfig.password":               {typ: secretType},
+	"otelcol.kafkaAuthentication.plain_text":             {name: "plaintext"},
 	"configkafka.SASLConfig.password":                    {typ: secretType},
 	"configkafka.KerberosConfig.password":                {typ: secretType},
-	"configkafka.MetadataRetryConfig.max":                {name: "max_retries"},
+	"configkafka.MetadataRetryConfig.max":                {name: "max_retries", defaultValue: 3},
 	"configkafka.ConsumerConfig.heartbeat_interval":      {convert: requirePositive},
 	"syslogexporter.Config.port":                         {defaultValue: 514},
 	"kafkaexporter.Config.profiles":                      {hidden: true},
@@ -163,7 +187,6 @@ var exceptions = map[string]exception{
 	"fileconsumer.Config.start_at":                      {convert: requireOneOf("beginning", "end")},
 	"fileconsumer.Config.compression":                   {convert: requireOneOf("", "gzip", "auto")},
 	"oauth2clientauthextension.Config.token_url":        {convert: checkURL},
-	"headerssetterextension.HeaderConfig.value":         {typ: secretType},
 	"headerssetterextension.HeaderConfig.default_value": {typ: secretType},
 	"headerssetterextension.HeaderConfig.action":        {defaultValue: "upsert"},
 	"matcher.OrderingCriteria.top_n":                    {convert: zeroAsOne}, // upstream would read all files
@@ -185,7 +208,8 @@ var exceptions = map[string]exception{
 	"otelcol.receiver.hostmetrics metadata_collection_interval": {convert: rejectNegative},
 	"otelcol.receiver.journald start_at":                        {convert: requireOneOf("beginning", "end")},
 
-	"otelcol.receiver.kubeletstats endpoint": {}, // may also be a URL, or the name of a node
+	"otelcol.receiver.kubeletstats endpoint":            {}, // may also be a URL, or the name of a node
+	"otelcol.receiver.kubeletstats resource_attributes": {hasSwitches: true, ignored: volumeAttributes},
 	"otelcol.receiver.kubeletstats metric_groups": {
 		convert: requireEachOneOf("container", "pod", "node", "volume"),
 	},

@@ -16,12 +16,29 @@ func describePrometheusServer() *kind {
 	return &kind{
 		name:    prometheusServerName,
 		factory: adaptFactory(otelexporter.PrometheusServer),
+		adjust:  adjustPrometheusServer,
 		check:   checkPrometheusServer,
-
-		// The exporter only updates series in memory. A queue before it would acknowledge data that
-		// it may still drop, and reorder the points of a series.
-		adjust: func(m values) { delete(m, "sending_queue") },
 	}
+}
+
+// adjustPrometheusServer removes the queue, and rewrites resource_to_telemetry_conversion, which
+// upstream rejects.
+func adjustPrometheusServer(m values) {
+	// The exporter only updates series in memory. A queue before it would acknowledge data that
+	// it may still drop, and reorder the points of a series.
+	delete(m, "sending_queue")
+
+	conversion, _ := m["resource_to_telemetry_conversion"].(values)
+	delete(m, "resource_to_telemetry_conversion")
+	if conversion["enabled"] != true || m["resource_constant_labels"] != nil {
+		return
+	}
+
+	labels := values{"included": []string{"*"}}
+	if conversion["exclude_service_attributes"] == true {
+		labels["excluded"] = []string{"service.name", "service.namespace", "service.instance.id"}
+	}
+	m["resource_constant_labels"] = labels
 }
 
 // checkPrometheusServer finds the arguments with which the exporter would serve nothing.

@@ -87,8 +87,19 @@ func TestPrometheusServerAppliesItsArguments(t *testing.T) {
 	f(plain+`sending_queue { queue_size = 1 }`, "\ncarts_sold_total{job=\"shop\"} 7\n")
 	f(plain+`namespace = "eu"; const_labels = {a = "b"}; send_timestamps = true`, `eu_carts_sold_total{a="b",job="shop"} 7 5000`)
 	f(plain+`resource_to_telemetry_conversion { enabled = true }`, `carts_sold_total{job="shop",service_name="shop"} 7`)
+	f(plain+`resource_to_telemetry_conversion { enabled = true; exclude_service_attributes = true }`, `carts_sold_total{job="shop"} 7`)
+	f(plain+`resource_constant_labels { included = ["service.*"] }`, `carts_sold_total{job="shop",service_name="shop"} 7`)
 	f(plain+`add_metric_suffixes = false`, `carts_sold_total{job="shop"} 7`) // upstream ignores it
 	f(plain+`translation_strategy = "UnderscoreEscapingWithoutSuffixes"`, `carts_sold{job="shop"} 7`)
+}
+
+func TestPrometheusServerServesExponentialHistogramsWithoutASum(t *testing.T) {
+	addrs := reserveAddrs(t, 2)
+	startNode(t, t.TempDir(), buildServerConfig(addrs[0], addrs[1], "x", "without_scope_info = true"))
+
+	postJSON(t, addrs[0], "metrics", `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "m", "exponentialHistogram":
+		{"aggregationTemporality": 2, "dataPoints": [{"count": "3", "zeroCount": "3", "timeUnixNano": "5000000000"}]}}]}]}]}`)
+	awaitPage(t, pageClient, fmt.Sprint("http://", addrs[1], "/metrics"), "m_sum 0\nm_count 3\n")
 }
 
 func TestPrometheusServerExpiresSeriesAndCountsThemAsDelivered(t *testing.T) {

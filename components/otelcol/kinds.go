@@ -20,21 +20,19 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/resourceprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
-	"go.opentelemetry.io/collector/featuregate"
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
 	"github.com/divvy-collector/divvy/internal/otel/admission"
 	"github.com/divvy-collector/divvy/internal/otel/otelexporter"
 	"github.com/divvy-collector/divvy/internal/otel/otelreceiver"
+	"github.com/divvy-collector/divvy/internal/otel/statements"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/otel"
@@ -71,8 +69,11 @@ type kind struct {
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
 
-// listCollectorKinds returns the component types with derived arguments.
+// listCollectorKinds returns the component types with derived arguments, and sets the feature gates
+// that they need.
 func listCollectorKinds() []*kind {
+	setFeatureGates()
+
 	openedFiles := new(sync.Map)
 	return append([]*kind{
 		{name: "otelcol.auth.basic", factory: adaptFactory(newBasicAuthFactory)},
@@ -80,9 +81,13 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.auth.headers", factory: adaptFactory(headerssetterextension.NewFactory)},
 		{name: "otelcol.auth.oauth2", factory: adaptFactory(newOAuth2Factory)},
 		{name: "otelcol.auth.sigv4", factory: adaptFactory(newSigV4Factory)},
-		{name: "otelcol.connector.count", factory: adaptFactory(countconnector.NewFactory)},
+		{name: "otelcol.connector.count", factory: adaptFactory(countconnector.NewFactory), adjust: rewriteOTTL},
 		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory)},
-		{name: "otelcol.connector.servicegraph", factory: adaptFactory(admission.ServiceGraph)},
+		{
+			name:    "otelcol.connector.servicegraph",
+			factory: adaptFactory(admission.ServiceGraph),
+			adjust:  keepServiceGraphDefaults,
+		},
 		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
@@ -108,7 +113,8 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true},
 		{
 			name:     "otelcol.processor.filter",
-			factory:  adaptFactory(filterprocessor.NewFactory),
+			factory:  statements.NewFilterFactory,
+			adjust:   rewriteOTTL,
 			compiles: true,
 			traits:   trait.HasStatements,
 		},
@@ -130,11 +136,13 @@ func listCollectorKinds() []*kind {
 			factory:       adaptFactory(tailsamplingprocessor.NewFactory),
 			compiles:      true,
 			isTailSampler: true,
+			adjust:        rewriteOTTL,
 			check:         checkPolicies,
 		},
 		{
 			name:     "otelcol.processor.transform",
-			factory:  adaptFactory(transformprocessor.NewFactory),
+			factory:  statements.NewTransformFactory,
+			adjust:   rewriteOTTL,
 			compiles: true,
 			traits:   trait.HasStatements,
 		},
@@ -146,7 +154,7 @@ func listReceiverKinds() []*kind {
 	return []*kind{
 		{
 			name:     "otelcol.receiver.filelog",
-			factory:  adaptLogFactory(otelreceiver.FileLog),
+			factory:  adaptFactory(otelreceiver.FileLog),
 			traits:   trait.OnlyReads,
 			compiles: true,
 			isClient: true,
@@ -164,7 +172,7 @@ func listReceiverKinds() []*kind {
 		{name: "otelcol.receiver.jaeger", factory: adaptFactory(otelreceiver.Jaeger)},
 		{
 			name:     "otelcol.receiver.journald",
-			factory:  adaptLogFactory(otelreceiver.Journald),
+			factory:  adaptFactory(otelreceiver.Journald),
 			traits:   trait.OnlyReads,
 			compiles: true,
 			isClient: true,
@@ -188,13 +196,14 @@ func listReceiverKinds() []*kind {
 		{
 			name:     "otelcol.receiver.kubeletstats",
 			factory:  adaptFactory(otelreceiver.KubeletStats),
+			adjust:   removeVolumeAttributes,
 			check:    checkKubeletStats,
 			traits:   trait.OnlyReads,
 			isClient: true,
 		},
 		{name: "otelcol.receiver.otlp", factory: adaptFactory(otel.OTLP)},
-		{name: "otelcol.receiver.syslog", factory: adaptLogFactory(otelreceiver.Syslog), compiles: true},
-		{name: "otelcol.receiver.tcplog", factory: adaptLogFactory(otelreceiver.TCPLog), compiles: true},
+		{name: "otelcol.receiver.syslog", factory: adaptFactory(otelreceiver.Syslog), compiles: true},
+		{name: "otelcol.receiver.tcplog", factory: adaptFactory(otelreceiver.TCPLog), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: adaptFactory(otelreceiver.Zipkin)},
 	}
 }
@@ -202,22 +211,6 @@ func listReceiverKinds() []*kind {
 // adaptFactory converts the result type of f to component.Factory.
 func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory { return f() }
-}
-
-// adaptLogFactory is adaptFactory for log receivers. It also sets their upstream feature gates.
-func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
-	return func() component.Factory {
-		gates := map[string]bool{
-			"filelog.allowHeaderMetadataParsing": true, // for a documented argument
-			"stanza.synchronousLogEmitter":       true, // forwards a line before its position is saved
-		}
-		for gate, isEnabled := range gates {
-			if err := featuregate.GlobalRegistry().Set(gate, isEnabled); err != nil {
-				panic("BUG: " + err.Error())
-			}
-		}
-		return f()
-	}
 }
 
 // newDetectionFactory returns the factory of the resourcedetection processor for this machine.
@@ -364,6 +357,8 @@ func (k *kind) toComponentKind() kinds.Kind {
 		described.Lint = k.lintMetricSuffixes
 	case "otelcol.auth.headers":
 		described.Lint = k.lintHeaders
+	case "otelcol.receiver.kubeletstats":
+		described.Lint = k.lintVolumeAttributes
 	case "otelcol.receiver.otlp":
 		described.Lint = k.lintOTLP
 	}

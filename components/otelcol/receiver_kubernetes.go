@@ -3,9 +3,12 @@ package otelcol
 import (
 	"errors"
 	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
+
+	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // rejectLeaderElector is the conversion of k8s_leader_elector. The argument exists so that a
@@ -34,6 +37,33 @@ func checkKubeletStats(m values) error {
 		}
 	}
 	return nil
+}
+
+// volumeAttributes are the resource attributes that otelcol.receiver.kubeletstats accepts, but that
+// upstream does not collect.
+var volumeAttributes = []string{
+	"aws.volume.id", "fs.type", "gce.pd.name", "glusterfs.endpoints.name", "glusterfs.path", "partition",
+}
+
+func removeVolumeAttributes(m values) {
+	attributes, _ := m["resource_attributes"].(values)
+	for _, name := range volumeAttributes {
+		delete(attributes, name)
+	}
+}
+
+// lintVolumeAttributes finds the volumeAttributes that are enabled.
+func (k *kind) lintVolumeAttributes(args any) (found []kinds.Mistake) {
+	m := values{}
+	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
+
+	for _, name := range volumeAttributes {
+		if ensureSection(m, []string{"resource_attributes", name})["enabled"] == true {
+			text := "the resource attribute " + name + " is not collected, as in the Collector; remove it"
+			found = append(found, kinds.Mistake{Path: []string{"resource_attributes"}, Text: text})
+		}
+	}
+	return found
 }
 
 // checkObjects finds the errors of otelcol.receiver.k8sobjects that upstream finds only when it

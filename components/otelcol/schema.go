@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/collector/config/configgrpc"
 	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/config/configopaque"
+	"go.opentelemetry.io/collector/config/configstorage"
 
 	"github.com/divvy-collector/divvy/otel/detect"
 )
@@ -32,11 +33,13 @@ import (
 //	authenticator, ID of an extension  handler of otelcol.auth.*
 //
 // Each attribute is a pointer, which is nil if the attribute is not set. Deviations from these
-// rules are listed in exceptions. A field whose key differs from its name has the key in the tag
-// "collector", for package convert.
+// rules are listed in exceptions and removedByType. A field whose key differs from its name has the
+// key in the tag "collector", for package convert.
 type schema struct {
 	typ    reflect.Type
 	fields []field // in the same order as the fields of typ
+
+	rewrites []func(values) // replace removedSettings in the values of the block
 }
 
 // A field is an attribute or a block.
@@ -56,6 +59,7 @@ type schemaBuilder struct {
 	ancestors []reflect.Type
 	tagged    []reflect.StructField
 	fields    []field
+	rewrites  []func(values)
 }
 
 // deriveSchema returns the schema of struct type t. The extra fields have no key in the
@@ -76,7 +80,7 @@ func deriveSchema(kind, path string, t reflect.Type, ancestors []reflect.Type, e
 		inner := deriveSchema(kind, path+name+".", reflect.TypeFor[struct{}](), d.ancestors)
 		d.appendField(field{name: name, block: inner}, reflect.PointerTo(inner.typ), "block,optional")
 	}
-	return &schema{typ: reflect.StructOf(append(d.tagged, extra...)), fields: d.fields}
+	return &schema{typ: reflect.StructOf(append(d.tagged, extra...)), fields: d.fields, rewrites: d.rewrites}
 }
 
 // appendField adds a field, unless there is one of that name.
@@ -145,6 +149,13 @@ func (b *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 			b.addConfigField(argument, ft, optional, x)
 		}
 	}
+
+	if removed, ok := removedByType[t]; ok {
+		b.addStructFields(removed.fields, key)
+		if removed.rewrite != nil {
+			b.rewrites = append(b.rewrites, func(m values) { removed.rewrite(ensureSection(m, key)) })
+		}
+	}
 }
 
 // addConfigField adds the field f, whose type in the configuration is t.
@@ -163,7 +174,7 @@ func (b *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 	case x.hoisted:
 		b.addStructFields(t, f.key)
 	case x.hasSwitches:
-		f.convert = convertSwitches(t, strings.Split(b.path+f.name, "."))
+		f.convert = convertSwitches(t, strings.Split(b.path+f.name, "."), x.ignored)
 		b.appendField(f, reflect.PointerTo(switchesType), "attr,optional")
 	case x.typ != nil:
 		b.appendField(f, reflect.PointerTo(x.typ), "attr,optional")
@@ -262,7 +273,7 @@ func findAttributeType(t reflect.Type) reflect.Type {
 		return reflect.TypeFor[alloytypes.Secret]()
 	case t == headersType:
 		return reflect.TypeFor[map[string]alloytypes.OptionalSecret]()
-	case t == reflect.TypeFor[component.ID]():
+	case t == reflect.TypeFor[component.ID](), t == reflect.TypeFor[configstorage.ID]():
 		return reflect.TypeFor[Handler]()
 	case reflect.PointerTo(t).Implements(textUnmarshalerType):
 		return reflect.TypeFor[string]()

@@ -46,7 +46,7 @@ func newInterval() component.Factory {
 		}
 		return admission.MetricRule{Keeps: keeps, Retention: max(2*cfg.Interval, 2*time.Minute), Flushes: true}
 	}
-	return admission.LimitSeries(intervalprocessor.NewFactory(), describe)
+	return admission.LimitSeries(newIntervalFactory(), describe)
 }
 
 func newMetricStartTime() component.Factory {

@@ -17,14 +17,14 @@ import (
 var switchesType = reflect.TypeFor[map[string]map[string]any]()
 
 // convertSwitches returns the conversion for the argument at path, whose upstream type is t. It
-// rejects the names that t lacks.
-func convertSwitches(t reflect.Type, path []string) func(any) (any, error) {
+// rejects the names that t lacks, unless they are in ignored.
+func convertSwitches(t reflect.Type, path, ignored []string) func(any) (any, error) {
 	return func(v any) (any, error) {
 		switches := v.(map[string]map[string]any)
 		converted := values{}
 
 		for _, name := range slices.Sorted(maps.Keys(switches)) {
-			if err := checkSwitch(t, name, switches[name]); err != nil {
+			if err := checkSwitch(t, name, switches[name]); err != nil && !slices.Contains(ignored, name) {
 				return nil, kinds.Mistake{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}
 			}
 			maps.Copy(ensureSection(converted, []string{name}), switches[name]) // a copy can take defaults

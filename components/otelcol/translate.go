@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/zipkinexporter"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
@@ -28,6 +27,9 @@ func (s *schema) translate(v reflect.Value, m values) error {
 	var errs []error
 	for i, f := range s.fields {
 		errs = append(errs, f.translate(v.Field(i), m))
+	}
+	for _, rewrite := range s.rewrites {
+		rewrite(m)
 	}
 
 	if e := v.FieldByName("Enabled"); e.IsValid() && !e.IsNil() {
@@ -212,20 +214,8 @@ func (k *kind) decodeConfig(m values) (component.Config, error) {
 
 func (k *kind) unmarshalConfig(m values) (component.Config, error) {
 	cfg := k.factory().CreateDefaultConfig()
-	conf := confmap.NewFromStringMap(m)
-
-	// This type inherits the Unmarshal method of its HTTP client, which ignores all other fields.
-	if _, isZipkin := cfg.(*zipkinexporter.Config); isZipkin {
-		return cfg, conf.Unmarshal(&fieldDecoder{cfg})
-	}
-	return cfg, conf.Unmarshal(cfg)
+	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
 }
-
-// A fieldDecoder decodes a configuration by its fields, without its own Unmarshal method.
-type fieldDecoder struct{ cfg component.Config }
-
-// Unmarshal implements confmap.Unmarshaler. The Conf of such a call skips the outermost Unmarshal method.
-func (d *fieldDecoder) Unmarshal(conf *confmap.Conf) error { return conf.Unmarshal(d.cfg) }
 
 // findExtensions returns the extensions that the arguments refer to.
 func findExtensions(v reflect.Value) (list []*otel.Extension) {

@@ -34,8 +34,8 @@ func TestZipkinExporterGetsItsOwnArgumentsAndThoseOfItsClient(t *testing.T) {
 	}
 
 	cfg := decoded.(*zipkinexporter.Config)
-	token, _ := cfg.Headers.Get("Token")
-	if cfg.Format != "proto" || cfg.Endpoint != "http://a" || token != "b" {
-		t.Errorf("got the format %q, the endpoint %q and the token %q", cfg.Format, cfg.Endpoint, string(token))
+	token, _ := cfg.ClientConfig.Headers.Get("Token")
+	if cfg.Format != "proto" || cfg.ClientConfig.Endpoint != "http://a" || token != "b" {
+		t.Errorf("got the format %q, the endpoint %q and the token %q", cfg.Format, cfg.ClientConfig.Endpoint, string(token))
 	}
 }

@@ -94,6 +94,8 @@ exporters:
     tls: {server_name_override: tempo}
     keepalive: {time: 20s}
   otlphttp: {endpoint: "https://example.org", timeout: 7s, headers: {a: b}, sending_queue: {num_consumers: 2}}
+  otlphttp/idle: {endpoint: "https://example.org", keepalive: {idle_conn_timeout: 7s, max_idle_conns_per_host: 3}}
+  otlphttp/closing: {endpoint: "https://example.org", keepalive: {enabled: false}}
   file: {path: /data/a.json, rotation: null}
   syslog: {endpoint: example.org, network: udp}
   zipkin: {endpoint: "http://zipkin:9411/api/v2/spans", format: proto, tls: {insecure: true}}

@@ -21,6 +21,7 @@ func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host com
 		kgo.SeedBrokers(c.Brokers...),
 		kgo.ClientID(c.ClientID),
 		kgo.Rack(c.RackID),
+		kgo.DialTimeout(c.DialTimeout),
 		kgo.DisableClientMetrics(),
 	}
 	if c.TLS != nil {

@@ -53,14 +53,9 @@ func (c slogCore) With(fields []zapcore.Field) zapcore.Core {
 // suppressed, because a Store logs the failure once and keeps the data.
 const exportFailedPrefix = "Exporting failed."
 
-// keepaliveAdvice is in the warnings that deprecate Alloy's arguments for HTTP keep-alives. They are
-// suppressed, because divvy lacks the block that they recommend.
-const keepaliveAdvice = "'keepalive::"
-
 // Check adds the core to an entry that is enabled, not suppressed and within the rate limit.
 func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	isSuppressed := strings.HasPrefix(e.Message, exportFailedPrefix) || strings.Contains(e.Message, keepaliveAdvice)
-	if !c.Enabled(e.Level) || isSuppressed {
+	if !c.Enabled(e.Level) || strings.HasPrefix(e.Message, exportFailedPrefix) {
 		return to
 	}
 	if e.Level >= zapcore.WarnLevel && !c.limiter.Allow() {

@@ -77,6 +77,20 @@ func TestMissingTopicsAndOversizedItemsCauseNoDuplicates(t *testing.T) {
 	}
 }
 
+// Another key would move a resource to another partition, and reorder its data during an upgrade.
+func TestKeyOfAResourceIsThatOfReleasedBuilds(t *testing.T) {
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs"))
+	p := startPoster(t, Kafka(), map[string]any{"brokers": b.Address, "partition_logs_by_resource_attributes": true})
+	if r := postLogs(t, p, newLogs("a", "1")); r.Outcome != deliver.Taken {
+		t.Fatalf("got %+v", r)
+	}
+
+	key := b.Connect(kgo.ConsumeTopics("otlp_logs")).PollFetches(t.Context()).Records()[0].Key
+	if got, want := fmt.Sprintf("%x", key), "d06484fab6c2a55995d3e8a4cb279956"; got != want {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
 func TestRecreatedTopicIsWrittenAfterOneFailure(t *testing.T) {
 	b := kafkatest.StartBroker(t, kfake.AllowAutoTopicCreation(), kfake.DefaultNumPartitions(1))
 	p := startPoster(t, Kafka(), map[string]any{"brokers": b.Address, "producer::required_acks": -1})

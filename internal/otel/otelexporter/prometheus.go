@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/collector/config/confignet"
 	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/extension/extensionmiddleware"
+	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/internal/otel/admission"
 	"github.com/divvy-collector/divvy/internal/otel/otelserver"
@@ -60,6 +61,22 @@ func (e *prometheusServer) Start(ctx context.Context, host component.Host) error
 
 	e.servers.Start(ctx, host)
 	return e.servers.ServeHTTP(&e.config, capture.handler)
+}
+
+// ConsumeMetrics gives exponential histograms without a sum the sum 0. Upstream would not serve them.
+func (e *prometheusServer) ConsumeMetrics(ctx context.Context, d pmetric.Metrics) error {
+	for _, r := range d.ResourceMetrics().All() {
+		for _, s := range r.ScopeMetrics().All() {
+			for _, m := range s.Metrics().All() {
+				if m.Type() == pmetric.MetricTypeExponentialHistogram {
+					for _, p := range m.ExponentialHistogram().DataPoints().All() {
+						p.SetSum(p.Sum())
+					}
+				}
+			}
+		}
+	}
+	return e.Metrics.ConsumeMetrics(ctx, d)
 }
 
 // Shutdown waits for the scrapes in progress, and stops the upstream exporter.

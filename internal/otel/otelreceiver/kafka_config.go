@@ -113,6 +113,9 @@ func (c *kafkaConfig) buildOptions(signal wire.Signal) []kgo.Opt {
 	if exclude := c.resolveSignal(signal).Exclude; len(exclude) > 0 {
 		options = append(options, kgo.ConsumeExcludeTopics(exclude...))
 	}
+	if c.Client.RackID != "" {
+		options = append(options, kgo.BalanceRacks())
+	}
 	if group.GroupInstanceID != "" { // each signal is a member, and equal IDs would fence each other
 		options = append(options, kgo.InstanceID(group.GroupInstanceID+"-"+signal.String()))
 	}

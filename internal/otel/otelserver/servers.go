@@ -131,7 +131,13 @@ func (s *Servers) newHTTPServer(
 	})
 
 	options = append(s.listDecoders(cfg), options...)
-	return cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, options...)
+	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, options...)
+	if err != nil {
+		return nil, err
+	}
+
+	server.SetKeepAlivesEnabled(cfg.Keepalive.HasValue()) // the library always enables them
+	return server, nil
 }
 
 // maxReadBuffer bounds read_buffer_size, which a burst of connections multiplies before the memory

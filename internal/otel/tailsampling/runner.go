@@ -45,7 +45,7 @@ type runner struct {
 }
 
 // Capabilities implements consumer.Traces.
-func (*runner) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
+func (*runner) Capabilities() consumer.Capabilities { return consumer.Capabilities{MutatesData: true} }
 
 // ConsumeTraces passes spans to the current processor, which may be that of a successor.
 func (r *runner) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
