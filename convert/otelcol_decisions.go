@@ -44,9 +44,9 @@ var omittedSettings = []decision{
 		text: tunesResources,
 	},
 	{
-		paths: clientPaths + ",exporter.otlphttp,exporter.prometheus_server,*.zipkin,receiver.*http",
+		paths: clientPaths,
 		names: "keepalive",
-		keys:  "enabled idle_timeout idle_conn_timeout max_idle_conns max_idle_conns_per_host",
+		keys:  "enabled idle_conn_timeout max_idle_conns max_idle_conns_per_host",
 		text:  tunesResources,
 	},
 	{
@@ -95,6 +95,12 @@ var omittedSettings = []decision{
 	},
 	{paths: "receiver.prometheus config *", names: "keep_dropped_targets", text: tunesResources},
 	{paths: "receiver.filelog", names: "skip_unmodified_files", text: tunesResources},
+	{paths: "* batch partition", names: "cache_size idle_timeout", text: queuesOnDisk},
+	{paths: "exporter.kafka producer", names: "max_inflight_requests_per_broker", text: tunesResources},
+	{paths: "processor.tail_sampling", names: "num_shards", text: tunesResources},
+	{paths: "receiver.kafka", names: "max_decompress_batch_bytes", text: "divvy's limit is 128 MiB"},
+	{paths: "receiver.kafka", names: "partition_processing", text: tunesResources},
+	{paths: "processor.resourcedetection", names: "retry", text: "it only tunes the retries of the detection"},
 	{paths: "receiver.kafka", names: "telemetry", text: "divvy has its own metrics"},
 	{paths: "processor.memory_limiter", names: "ballast_size_mib", text: tunesResources},
 	{
@@ -116,7 +122,7 @@ var omittedSettings = []decision{
 
 // rejectedSettings are the settings of components that divvy does not support.
 var rejectedSettings = []decision{
-	{paths: "*", names: "middlewares", text: removeSetting},
+	{paths: "*", names: "middlewares dialer_middleware listener_middleware", text: removeSetting},
 	{paths: "auth", names: "request_params", text: "send the credentials in a header"},
 	{paths: clientPaths, names: "cookies", text: removeSetting},
 	{
@@ -134,6 +140,7 @@ var rejectedSettings = []decision{
 		neutral: "false",
 	},
 
+	{paths: "auth.basic *", names: "secret_provider", text: "read the credentials from files"},
 	{paths: "auth.bearer", names: "retry_on_failure wait_for_token_file", neutral: "false", text: removeSetting},
 	{
 		paths: "auth.headers",
@@ -160,10 +167,11 @@ var rejectedSettings = []decision{
 		text:  "set the variables AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE instead of assume_role",
 	},
 
-	{paths: "connector.spanmetrics", names: "enable_metrics_sampling_method", neutral: "false", text: removeSetting},
+	{paths: "connector.spanmetrics", names: "enable_metrics_sampling_method self_time", neutral: "false", text: removeSetting},
 
 	{paths: "exporter.file", names: "encoding", text: "use format"},
 	{paths: "exporter.file", names: "directory_permissions", text: "create the directory beforehand"},
+	{paths: "exporter.kafka", names: "signal_header", neutral: "false", text: "use a topic for each signal"},
 	{paths: "exporter.kafka record_partitioner", names: "extension", text: "choose another partitioner"},
 	{paths: "exporter.loadbalancing protocol otlp", names: "endpoint", text: "the resolver provides the endpoints"},
 	{
@@ -171,7 +179,26 @@ var rejectedSettings = []decision{
 		names: "labels tenant tenant_id format",
 		text:  "use the hint attributes, such as loki.resource.labels",
 	},
-	{paths: "exporter.prometheusremotewrite", names: "export_created_metric", text: removeSetting},
+	{
+		paths: "exporter.prometheus_server resource_constant_labels",
+		names: "enabled exclude_service_attributes",
+		text:  "use included and excluded",
+
+		neutral: "false",
+	},
+	{
+		paths: "exporter.prometheus* resource_to_telemetry_conversion",
+		names: "included excluded",
+		text:  "move it to resource_constant_labels",
+	},
+	{paths: "exporter.prometheusremotewrite", names: "export_created_metric include_metadata_keys", text: removeSetting},
+	{
+		paths: "exporter.prometheusremotewrite",
+		names: "convert_explicit_histograms_to_nhcb keep_classic_histograms",
+		text:  removeSetting,
+
+		neutral: "false",
+	},
 	{
 		paths: "exporter.prometheusremotewrite resource_to_telemetry_conversion",
 		names: "exclude_service_attributes",
@@ -200,8 +227,16 @@ var rejectedSettings = []decision{
 	{paths: "processor.k8sattributes extract *", names: "regex", text: "extract the part with the processor transform"},
 	{
 		paths: "processor.resourcedetection",
-		names: "endpoint proxy_url tls headers auth ibmcloud_classic ibmcloud_vpc",
-		text:  removeSetting,
+		names: "endpoint proxy_url tls headers auth ibmcloud_classic ibmcloud_vpc " +
+			"azureappservice azurecontainerapps azurefunctions env",
+		text: removeSetting,
+	},
+	{
+		paths: "processor.resourcedetection",
+		names: "fail_on_missing_metadata",
+		text:  "set it in the block of each detector that has it",
+
+		neutral: "false",
 	},
 	{
 		paths: "processor.resourcedetection",
@@ -222,6 +257,9 @@ var rejectedSettings = []decision{
 
 	{paths: "receiver.journald", names: "include_log_record_original", neutral: "false", text: removeSetting},
 	{paths: "receiver.syslog tcp,receiver.tcplog", names: "max_connections connection_idle_timeout", text: removeSetting},
+	{paths: "receiver.syslog tcp,receiver.tcplog", names: "auth", text: "require certificates with tls > client_ca_file"},
+	{paths: "receiver.syslog udp", names: "resolve_names", neutral: "true", text: "remove it, or add_attributes"},
+	{paths: "receiver.hostmetrics scrapers", names: "hardware", text: "use the collector hwmon of prometheus.exporter.unix"},
 	{paths: "receiver.jaeger", names: "remote_sampling", text: "serve the sampling strategies with Jaeger"},
 	{paths: "receiver.kafka *", names: "exclude_topic", text: "use exclude_topics"},
 	{paths: "receiver.filelog,receiver.journald,receiver.syslog,receiver.tcplog", names: "id type output", text: removeSetting},

@@ -274,6 +274,7 @@ func (s upstreamSetting) checkDecided(t *testing.T, kinds []component.Kind, expo
 var silentSettings = []string{
 	"tls::insecure",                      // only selects the other settings of TLS
 	"htpasswd::file", "htpasswd::inline", // apply to servers
+	"htpasswd::secret_provider::id", "htpasswd::secret_provider::username_key", "htpasswd::secret_provider::password_key",
 }
 
 func TestEveryUpstreamSettingIsDecided(t *testing.T) {

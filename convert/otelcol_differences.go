@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,7 +12,9 @@ import (
 // collectorDefaults are the defaults of the Collector that differ from those of the language, by
 // component and block.
 var collectorDefaults = map[string]string{
-	"auth.oauth2":                                "expiry_buffer: 5m",
+	"auth.oauth2": "expiry_buffer: 5m",
+	"connector.servicegraph": "{database_name_attributes: [db.name, db.namespace], virtual_node_peer_attributes: " +
+		"[peer.service.name, peer.service, db.name, db.namespace, db.system, db.system.name]}",
 	"connector.spanmetrics":                      "include_collector_instance_id: true",
 	"processor.batch":                            "{send_batch_size: 8192, send_batch_max_size: 0}",
 	"processor.cumulativetodelta":                "max_staleness: 1h",
@@ -93,6 +96,47 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 		out = completeBatch(out)
 	}
 	return withDefaults(out, collectorDefaults[path])
+}
+
+// flatKeys maps the Collector's blocks that have no block in the language, and their settings, to the
+// keys of arguments. Older versions of the Collector have these keys too.
+var flatKeys = []struct {
+	block string
+	keys  map[string]string
+}{
+	{"flatten", map[string]string{"log": "flatten_data"}},
+	{"keepalive", map[string]string{"enabled": "keep_alives_enabled", "idle_timeout": "idle_timeout"}},
+	{"keepalive", map[string]string{
+		"enabled":                 "disable_keep_alives",
+		"idle_conn_timeout":       "idle_conn_timeout",
+		"max_idle_conns":          "max_idle_conns",
+		"max_idle_conns_per_host": "max_idle_conns_per_host",
+	}},
+}
+
+// negationTag marks a node whose value is the negation of its only child.
+const negationTag = "!negation"
+
+// flattenSettings returns n with the settings of flatKeys in place of their block, if known has their keys.
+func (c *otelcolConverter) flattenSettings(n *yaml.Node, known []string, path string) *yaml.Node {
+	for _, flat := range flatKeys {
+		names := slices.Sorted(maps.Keys(flat.keys))
+		block := get(n, flat.block)
+		if block == nil || !slices.Contains(known, flat.keys[names[0]]) {
+			continue
+		}
+
+		c.checkSettings(block, path+" "+flat.block, names...)
+		n = withoutKeys(n, flat.block)
+		for key, value := range mappingPairs(onlyKeys(block, names...)) {
+			name := flat.keys[key.Value]
+			if name == "disable_keep_alives" && value.Tag != "!!null" {
+				value = &yaml.Node{Tag: negationTag, Content: []*yaml.Node{value}, Line: value.Line, Column: value.Column}
+			}
+			n = withSetting(n, name, value)
+		}
+	}
+	return n
 }
 
 // completeBatch adds the Collector's defaults to the batch of a sending_queue, which inherits the queue's sizer.

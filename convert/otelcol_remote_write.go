@@ -18,7 +18,8 @@ func (c *otelcolConverter) writeRemoteWrite(in *instance) {
 	n := in.settings
 	c.checkSettings(n, remoteWritePath, slices.Concat(clientSettings, []string{
 		"namespace", "add_metric_suffixes", "translation_strategy", "disable_scope_info", "target_info",
-		"resource_to_telemetry_conversion", "external_labels", "send_metadata", "protobuf_message",
+		"resource_to_telemetry_conversion", "resource_constant_labels", "external_labels", "send_metadata",
+		"protobuf_message", "http",
 	})...)
 	c.writeTranslation(in)
 
@@ -29,7 +30,7 @@ func (c *otelcolConverter) writeRemoteWrite(in *instance) {
 	endpoint := fieldsOf(c.kinds[kind])["endpoint"].t
 	c.out.WriteString(c.markOrigin(in.id) + "endpoint {\nsend_native_histograms = true\n")
 	c.writeAttribute(endpoint, "protobuf_message", getSet(n, "protobuf_message"))
-	c.writeClient(c.readClient(in, remoteWritePath, "5s"), endpoint)
+	c.writeClient(c.readRemoteWriteClient(in), endpoint)
 
 	// The component adds the schema URL to the other labels of a scope, and keeps those of a scraped series.
 	dropped := "otel_scope_schema_url"
@@ -37,6 +38,18 @@ func (c *otelcolConverter) writeRemoteWrite(in *instance) {
 		dropped = "otel_scope_.+"
 	}
 	fmt.Fprintf(&c.out, "write_relabel_config {\naction = \"labeldrop\"\nregex = %q\n}\n}\n}\n\n", dropped)
+}
+
+// readRemoteWriteClient returns the client of the exporter. The block http replaces the settings of
+// the client beside it, except for their timeout.
+func (c *otelcolConverter) readRemoteWriteClient(in *instance) *httpClient {
+	block := getSet(in.settings, "http")
+	if block == nil {
+		return c.readClient(in, remoteWritePath, "5s")
+	}
+
+	c.checkSettings(block, remoteWritePath, clientSettings...)
+	return c.readClient(&instance{id: in.id, settings: block}, remoteWritePath, getText(in.settings, "timeout", "5s"))
 }
 
 // writeTranslation writes the component that converts metrics to series for remote write.
@@ -50,7 +63,7 @@ func (c *otelcolConverter) writeTranslation(in *instance) {
 	c.writeAttribute(t, "namespace", getSet(n, "namespace"))
 	c.writeAttribute(t, "add_metric_suffixes", c.readSuffixes(n))
 	c.writeAttribute(t, "include_target_info", c.readSwitch(n, "target_info"))
-	c.writeAttribute(t, "resource_to_telemetry_conversion", c.readSwitch(n, "resource_to_telemetry_conversion"))
+	c.writeAttribute(t, "resource_to_telemetry_conversion", c.readResourceLabels(n))
 	fmt.Fprintf(&c.out, "include_scope_labels = %s\n", c.negate(getSet(n, "disable_scope_info")))
 
 	if getText(n, "protobuf_message", "") == "io.prometheus.write.v2.Request" { // it always has metadata
@@ -73,6 +86,26 @@ func (c *otelcolConverter) negate(n *yaml.Node) string {
 func (c *otelcolConverter) readSwitch(n *yaml.Node, block string) *yaml.Node {
 	c.checkSettings(get(n, block), remoteWritePath+" "+block, "enabled")
 	return getSet(get(n, block), "enabled")
+}
+
+// readResourceLabels returns whether resource attributes become labels, or nil.
+func (c *otelcolConverter) readResourceLabels(n *yaml.Node) *yaml.Node {
+	older := c.readSwitch(n, "resource_to_telemetry_conversion")
+	block := get(n, "resource_constant_labels")
+	c.checkSettings(block, remoteWritePath+" resource_constant_labels", "included", "excluded")
+
+	included := listOf(getSet(block, "included"))
+	excluded := listOf(getSet(block, "excluded"))
+	switch {
+	case len(included) == 0 && len(excluded) == 0:
+		return older
+	case len(included) == 1 && included[0].Value == "*" && len(excluded) == 0:
+		return newScalar("true", block)
+	}
+
+	c.addError(block, "divvy makes labels of all resource attributes or none; write included: [\"*\"], "+
+		"or copy the attributes that you need to the data points with the processor transform")
+	return nil
 }
 
 // readSuffixes returns the value of add_metric_suffixes, which translation_strategy overrides, or nil.

@@ -84,8 +84,12 @@ func (c *otelcolConverter) writeArguments(
 		return slices.IndexFunc(arguments, func(a argument) bool { return a.key == key })
 	}
 
+	for _, a := range arguments {
+		known = append(known, a.key)
+	}
+
 	rest = &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range mappingPairs(n) {
+	for key, value := range mappingPairs(c.flattenSettings(n, known, path)) {
 		i := findArgument(key.Value)
 		if i < 0 {
 			rest.Content = append(rest.Content, key, value)
@@ -102,12 +106,10 @@ func (c *otelcolConverter) writeArguments(
 
 	if i := findArgument(""); i >= 0 {
 		c.out.WriteString(arguments[i].name + " {\n")
-		rest, known = c.writeArguments(rest, arguments[i].t, path+" "+arguments[i].name)
+		var inner []string
+		rest, inner = c.writeArguments(rest, arguments[i].t, path+" "+arguments[i].name)
+		known = append(inner, known...)
 		c.out.WriteString("}\n")
-	}
-
-	for _, a := range arguments {
-		known = append(known, a.key)
 	}
 	return rest, known
 }
@@ -138,6 +140,8 @@ func (c *otelcolConverter) convertArgument(a argument, n *yaml.Node) string {
 	isText := t.Kind() == reflect.String && n.Kind == yaml.ScalarNode
 	mayBeNumber := n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")
 	switch {
+	case n.Tag == negationTag:
+		return c.negate(n.Content[0])
 	case t.Name() == "Handler":
 		return c.convertHandler(n)
 	case t.Kind() == reflect.Interface && len(n.Value) > 2 && collectorReference.FindString(n.Value) == n.Value:

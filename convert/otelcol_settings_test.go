@@ -89,11 +89,33 @@ func TestRemoteWriteKeepsTheCollectorsSeries(t *testing.T) {
 	f("tls: {insecure: true, insecure_skip_verify: true}", "!tls_config")
 	f("wal: {directory: /w}, max_batch_size_bytes: 1, cookies: {enabled: false}", "wal is left out", "max_batch_size_bytes is left out")
 
+	f("resource_constant_labels: {included: ['*']}", "resource_to_telemetry_conversion = true")
+	f("timeout: 7s, http: {endpoint: 'http://b', headers: {A: b}}", `url = "http://b"`, `remote_timeout = "7s"`, `"A" = "b"`)
+	f("resource_constant_labels: {}", "!resource_to_telemetry_conversion")
+
+	f("resource_constant_labels: {included: [k8s.*]}", "error", "all resource attributes or none")
 	f("translation_strategy: NoTranslation", "error", "does not support the translation_strategy")
 	f("tls: {max_version: 1.2}", "error", "does not support max_version")
 	f("namespase: a", "error", `did you mean "namespace"`)
 	f("wal: {directroy: a}", "error", `did you mean "directory"`)
 	f("colour: red", "error", `unknown setting "colour" in exporter.prometheusremotewrite`)
+}
+
+func TestOlderAndNewerSpellingsGiveTheSameArguments(t *testing.T) {
+	f := func(typ, older, newer, want string) {
+		t.Helper()
+		checkCollector(t, newExporterSource(typ, older, ""), want, "!is left out")
+		checkCollector(t, newExporterSource(typ, newer, ""), want, "!is left out")
+	}
+
+	const client, server = "endpoint: 'http://a', ", "endpoint: 'localhost:1', "
+	f("otlphttp", client+"max_idle_conns: 3", client+"keepalive: {max_idle_conns: 3}", "max_idle_conns = 3")
+	f("otlphttp", client+"disable_keep_alives: true", client+"keepalive: {enabled: false}", "disable_keep_alives = true")
+	f("prometheus", server+"idle_timeout: 7s", server+"keepalive: {idle_timeout: 7s}", `idle_timeout = "7s"`)
+	f("prometheus", server+"keep_alives_enabled: false", server+"keepalive: {enabled: false}", "keep_alives_enabled = false")
+
+	checkCollector(t, newExporterSource("kafka", "auth: {plain_text: {username: u, password: p}, tls: {insecure: true}}", ""),
+		`authentication { plaintext { username = "u" password = "p" } tls { insecure = true } }`)
 }
 
 func TestExtensionsBecomeCredentialsOfEndpoints(t *testing.T) {
