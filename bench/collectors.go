@@ -155,7 +155,7 @@ func listCollectors(p plan) []collector {
 		otlpWrite: otlpWriteConfig, otlpURL: "http://" + otlpIn + "/v1/metrics",
 	}, vmagent, tuned, {
 		name:   "prometheus",
-		binary: filepath.Join(p.cache, "prometheus"), dir: peers,
+		binary: filepath.Join(p.cache, "prometheus"), dir: filepath.Join(p.root, "e2e", "prometheus"),
 		source: "github.com/prometheus/prometheus/cmd/prometheus",
 		config: promConfig + promWrite, quickstart: promQuickstart + promWrite, args: prometheusArgs,
 		otlpWrite: promWrite, otlpURL: "http://" + collectorAddr + "/api/v1/otlp/v1/metrics",

@@ -1,5 +1,5 @@
-// Module prometheus builds Prometheus and promtool for tests. Its dependencies have
-// the versions of divvy's, so that Go compiles them once for both.
+// Module prometheus builds Prometheus and promtool for tests and benchmarks. Its
+// dependencies have the versions of divvy's, so that Go compiles them once for both.
 module github.com/divvy-collector/divvy/e2e/prometheus
 
 go 1.27.0
