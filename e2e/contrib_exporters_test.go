@@ -80,11 +80,18 @@ func TestContribCollectorWritesTheSameSamples(t *testing.T) {
 		return newExporterCase(name, "metrics", exporter, required...)
 	}
 
-	names := f("label names", "", `a_b="1"`, `c_d="2"`, `host_name="point"`, `rack__id="7"`)
+	// Except on target_info, divvy keeps the label names of the Collector v0.157.0.
+	names := f("label names", "", `_b="1"`, `_d="2"`, `host_name="point"`, `rack__id="7"`)
 	names.signal = "metrics-labels"
+	names.renamed = []string{"a__b=", "a_b=", "c__d=", "c_d=", "x__y=", "x_y="}
 
-	conflicts := f("label conflicts", "resource_to_telemetry_conversion: {enabled: true}", `rack_id="7"`, `zone_name="north;south"`)
+	conflicts := f("label conflicts", "resource_to_telemetry_conversion: {enabled: true}", `_id="7" service_name`, `zone_name="north;south"`)
 	conflicts.signal = "metrics-labels"
+	conflicts.renamed = append([]string{
+		`"queued" _owner="ann"`, `"queued"`,
+		`job="cart" otel_`, `job="cart" key_owner="ann" otel_`,
+		`rack__id="7" service_name`, `rack_id="7" service_name`,
+	}, names.renamed...)
 
 	auth := f("auth", "auth: {authenticator: basicauth}, headers: {X-Scope-OrgID: shop}", `auth="Basic YW5uOnNlY3JldA==" tenant="shop"`)
 	auth.files[0] += `

@@ -23,6 +23,13 @@ const (
 	contribLokiProgram = ".cache/otelcol-loki"
 )
 
+// contribFlags disable the feature gates that divvy disables, by program.
+var contribFlags = map[string][]string{contribProgram: {
+	"--feature-gates=-pkg.stanza.addDefaultScopeName",
+	"--feature-gates=-pkg.translator.zipkin.DontEmitV0ScopeConventions,-pkg.translator.zipkin.EmitV1ScopeConventions",
+	"--feature-gates=-receiver.kubeletstats.cpuUsageScrapeBased",
+}}
+
 // A contribCase is a configuration of the Collector with its input. Its files can use the variables
 // HOST, the address of the fixture; DIR, a temporary directory; and DATA, which is testdata/contrib.
 type contribCase struct {
@@ -35,6 +42,7 @@ type contribCase struct {
 	observe func(*contribFixture) []string // reads the output; nil: it is sent to the backend
 
 	ignored    []string // fields of OTLP's JSON that differ between two runs
+	renamed    []string // pairs of a text in the Collector's output, and the text that divvy writes instead
 	isPeriodic bool     // the output repeats, so duplicates are not compared
 }
 
@@ -58,8 +66,14 @@ func compareWithCollector(t *testing.T, target string, cases []contribCase) {
 			fx := newContribFixture(t, c)
 			flags := fx.writeConfigs(c.files)
 
-			want := fx.runProgram(c, slices.Concat([]string{collector}, flags))
+			want := fx.runProgram(c, slices.Concat([]string{collector}, contribFlags[target], flags))
 			got := fx.runProgram(c, fx.formatDivvyCommand(flags))
+
+			replacer := strings.NewReplacer(c.renamed...)
+			for i, line := range want {
+				want[i] = replacer.Replace(line)
+			}
+			slices.Sort(want)
 
 			t.Logf("lines of output: %d from the Collector, %d from divvy", len(want), len(got))
 			if !slices.Equal(got, want) {

@@ -22,7 +22,7 @@ func describePrometheusServer() *kind {
 }
 
 // adjustPrometheusServer removes the queue, and rewrites resource_to_telemetry_conversion, which
-// upstream rejects.
+// upstream has deprecated.
 func adjustPrometheusServer(m values) {
 	// The exporter only updates series in memory. A queue before it would acknowledge data that
 	// it may still drop, and reorder the points of a series.

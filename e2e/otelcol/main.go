@@ -36,7 +36,7 @@ func main() {
 		DefaultScheme:     "env",
 	}
 	settings := otelcol.CollectorSettings{
-		BuildInfo:              component.BuildInfo{Command: "otelcol-contrib", Version: "0.160.0"},
+		BuildInfo:              component.BuildInfo{Command: "otelcol-contrib", Version: "0.166.0"},
 		Factories:              listFactories,
 		ConfigProviderSettings: otelcol.ConfigProviderSettings{ResolverSettings: resolver},
 	}

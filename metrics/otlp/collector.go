@@ -12,7 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/metrics/receive"
 )
 
-// The Collector's exporter for remote write names the labels of target_info differently from others.
+// Version 0.157.0 of the Collector's exporter for remote write names the labels of target_info
+// differently from others. Later versions do not, but stored series must keep their names.
 var (
 	//lint:ignore SA1019 The Collector sets this field.
 	collectorNamer     = otlptranslator.LabelNamer{UnderscoreLabelSanitization: true}

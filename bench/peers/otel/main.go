@@ -22,7 +22,7 @@ import (
 
 func main() {
 	settings := otelcol.CollectorSettings{
-		BuildInfo: component.BuildInfo{Command: "otel", Description: "OpenTelemetry Collector for benchmarks", Version: "0.160.0"},
+		BuildInfo: component.BuildInfo{Command: "otel", Description: "OpenTelemetry Collector for benchmarks", Version: "0.166.0"},
 		Factories: factories,
 		ConfigProviderSettings: otelcol.ConfigProviderSettings{ResolverSettings: confmap.ResolverSettings{
 			ProviderFactories: []confmap.ProviderFactory{fileprovider.NewFactory()}, DefaultScheme: "file",

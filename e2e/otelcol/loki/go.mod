@@ -1,6 +1,6 @@
 module github.com/divvy-collector/divvy/e2e/otelcol/loki
 
-go 1.26.5
+go 1.27.0
 
 require (
 	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/lokiexporter v0.129.0
