@@ -348,7 +348,8 @@ func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request, req apiReque
 		return
 	}
 	flush := http.NewResponseController(w).Flush
-	for _ = flush(); ; _ = flush() {
+	for {
+		_ = flush()
 		list, changed, ended := s.eventsSince(req, epoch)
 		for _, event := range list {
 			req.since = event.version
