@@ -319,8 +319,16 @@ func makeSampleRuns() (runs []run) {
 			if !c.supportsScenario(s) {
 				continue
 			}
-			r := run{Scenario: s.name, Collector: c.name, Build: "3f2a", Size: 75e6, At: at, Seconds: 15, Series: 200_000}
-			r.measurement = measurement{CPU: 2, Anonymous: 10, Wire: 15, Others: 0.02, Lost: 1}
+			r := run{
+				Scenario:    s.name,
+				Collector:   c.name,
+				Build:       "3f2a",
+				Size:        75e6,
+				At:          at,
+				Seconds:     15,
+				Series:      200_000,
+				measurement: measurement{CPU: 2, Anonymous: 10, Wire: 15, Others: 0.02, Lost: 1},
+			}
 			runs = append(runs, r)
 			r.CPU = 1
 			r.Anonymous = 20
@@ -342,8 +350,8 @@ func TestCatchUpComparesTimeAndMemoryWithEachPeer(t *testing.T) {
 	}
 
 	table := formatTables([]run{
-		{Scenario: "catch-up/2s", Collector: "divvy", measurement: measurement{CatchUp: time.Minute, PeakAnonymous: 60}},
-		{Scenario: "catch-up/2s", Collector: "prometheus", measurement: measurement{CatchUp: 2 * time.Minute, PeakAnonymous: 30}},
+		{Scenario: "catch-up/2s", Collector: "divvy", CatchUp: time.Minute, PeakAnonymous: 60},
+		{Scenario: "catch-up/2s", Collector: "prometheus", CatchUp: 2 * time.Minute, PeakAnonymous: 30},
 	})
 	if want := "| catch-up/2s | prometheus | 120 | 0.50 (≤ 1) | 30 | **2.00** (≤ 1) |"; !strings.Contains(table, want) {
 		t.Errorf("%s\nlacks %s", table, want)
@@ -352,8 +360,8 @@ func TestCatchUpComparesTimeAndMemoryWithEachPeer(t *testing.T) {
 
 func TestCatchUpHasNoMemoryLimitBesideVmagent(t *testing.T) {
 	table := formatTables([]run{
-		{Scenario: "catch-up/2s", Collector: "divvy", measurement: measurement{CatchUp: time.Minute, PeakAnonymous: 60}},
-		{Scenario: "catch-up/2s", Collector: "vmagent", measurement: measurement{CatchUp: 2 * time.Minute, PeakAnonymous: 30}},
+		{Scenario: "catch-up/2s", Collector: "divvy", CatchUp: time.Minute, PeakAnonymous: 60},
+		{Scenario: "catch-up/2s", Collector: "vmagent", CatchUp: 2 * time.Minute, PeakAnonymous: 30},
 	})
 
 	if want := "| 0.50 (≤ 1) | 30 | 2.00 |"; !strings.Contains(table, want) {

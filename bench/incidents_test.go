@@ -13,7 +13,7 @@ func TestIncidentsCompareDivvyWithTheBestPeer(t *testing.T) {
 	f := func(receiver string, divvy incident.Result, want string) {
 		t.Helper()
 		newRun := func(collector string, r incident.Result) run {
-			return run{Scenario: "incidents/outage/" + receiver + "/50ms", Collector: collector, measurement: measurement{Incident: r}}
+			return run{Scenario: "incidents/outage/" + receiver + "/50ms", Collector: collector, Incident: r}
 		}
 
 		table := formatTables([]run{

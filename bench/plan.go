@@ -154,7 +154,7 @@ func (p plan) estimateRound(s scenario, list []collector) (names []string, round
 
 // formatEstimates lists the estimated duration of each scenario, and the total.
 func (p plan) formatEstimates(list []collector) string {
-	var text string
+	var text strings.Builder
 	var total time.Duration
 	for _, batch := range batchScenarios(p.scenarios) {
 		var longest time.Duration
@@ -162,12 +162,12 @@ func (p plan) formatEstimates(list []collector) string {
 			names, round := p.estimateRound(s, list)
 			duration := time.Duration(p.rounds) * round
 			longest = max(longest, duration)
-			text += fmt.Sprintf("%s\n          %d × %s, %d s each: about %s\n",
+			fmt.Fprintf(&text, "%s\n          %d × %s, %d s each: about %s\n",
 				s, p.rounds, strings.Join(names, ", "), p.measuredSeconds(s), duration.Round(10*time.Second))
 		}
 		total += longest
 	}
-	return fmt.Sprintf("%stogether about %s, until %s\n\n", text, total.Round(10*time.Second), time.Now().Add(total).Format(time.TimeOnly))
+	return fmt.Sprintf("%stogether about %s, until %s\n\n", text.String(), total.Round(10*time.Second), time.Now().Add(total).Format(time.TimeOnly))
 }
 
 // fileSize returns the size of a file, or 0.

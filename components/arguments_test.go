@@ -47,7 +47,7 @@ func readArgumentTable(t *testing.T) map[string]map[string]documentedRow {
 			out[f[0]] = map[string]documentedRow{}
 		}
 		required := f[5] == "yes" || f[1] == "export"
-		out[f[0]][pathOf(f[1], f[2], f[4])] = documentedRow{row: row{Kind: f[3], Required: required}, Default: f[6]}
+		out[f[0]][pathOf(f[1], f[2], f[4])] = documentedRow{Kind: f[3], Required: required, Default: f[6]}
 	}
 	return out
 }

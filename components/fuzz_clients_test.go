@@ -67,7 +67,7 @@ func readTokenWithExtension(t testing.TB, url string) bool {
 	c.ClientID = "c"
 	c.ClientSecret = "s"
 	c.TokenURL = url
-	settings := extension.Settings{ID: otelcomponent.NewID(factory.Type()), TelemetrySettings: otelcomponent.TelemetrySettings{Logger: zap.NewNop()}}
+	settings := extension.Settings{ID: otelcomponent.NewID(factory.Type()), Logger: zap.NewNop()}
 	e, err := factory.Create(t.Context(), settings, c)
 	if err != nil {
 		t.Fatal(err)

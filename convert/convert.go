@@ -366,9 +366,7 @@ func fieldsOf(t reflect.Type) map[string]field {
 
 		switch kind {
 		case "squash":
-			for name, inner := range fieldsOf(f.Type) {
-				out[name] = inner
-			}
+			maps.Copy(out, fieldsOf(f.Type))
 		case "attr", "block", "enum":
 			out[name] = field{name: name, block: kind == "block", required: !optional, t: f.Type}
 		}

@@ -98,8 +98,7 @@ func (c *otelcolConverter) readJobFiles(p *prometheusConverter) []*yaml.Node {
 	}
 
 	jobs, err := p.readIncludedJobs(c.source, ".")
-	var syntaxErrors diag.Diagnostics
-	if errors.As(err, &syntaxErrors) {
+	if syntaxErrors, ok := errors.AsType[diag.Diagnostics](err); ok {
 		c.errs = append(c.errs, syntaxErrors...)
 	}
 

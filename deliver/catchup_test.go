@@ -35,7 +35,7 @@ func TestCatchUpContinuesWhereTheNumberOfLanesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		written := time.Now().Add(-time.Hour).UnixMilli()
 		e := New(Config{
-			Place:    Place{URL: "http://a"},
+			URL:      "http://a",
 			Root:     "log",
 			FS:       vfs.NewMem(),
 			Log:      slog.New(slog.DiscardHandler),

@@ -73,7 +73,7 @@ func (c *receiverClient) postGated(ctx context.Context, b batch, j job, try Try)
 	if c.cfg.Router != nil {
 		rest, err := c.cfg.Router.Route(ctx, recs, try)
 		if len(rest) == 0 {
-			return result{Answer: Answer{Outcome: Kept}}, nil
+			return result{Outcome: Kept}, nil
 		}
 
 		if isChanged := &rest[0] != &recs[0]; isChanged {
@@ -81,7 +81,7 @@ func (c *receiverClient) postGated(ctx context.Context, b batch, j job, try Try)
 			b = c.codec.reduceBatch(b, rest)
 		}
 		if err != nil {
-			return result{batch: b, Answer: Answer{Outcome: Failed, Unheard: true, Code: "apart", Text: err.Error()}}, nil
+			return result{batch: b, Outcome: Failed, Unheard: true, Code: "apart", Text: err.Error()}, nil
 		}
 	}
 

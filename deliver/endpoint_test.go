@@ -34,7 +34,7 @@ func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
 	for _, name := range []string{"the disk", "the receiver"} {
 		synctest.Test(t, func(t *testing.T) {
 			disk, receiver := vfs.NewMem(), &failingSignal{}
-			e := New(Config{Place: Place{URL: "http://a"}, Root: "log", FS: disk, Log: slog.New(slog.DiscardHandler), Items: "lines"}, receiver, Settings{Capacity: 9, MaxItems: 9, MinBackoff: time.Second, MaxBackoff: time.Second})
+			e := New(Config{URL: "http://a", Root: "log", FS: disk, Log: slog.New(slog.DiscardHandler), Items: "lines"}, receiver, Settings{Capacity: 9, MaxItems: 9, MinBackoff: time.Second, MaxBackoff: time.Second})
 			ctx, cancel := context.WithCancel(t.Context())
 			if e.Open(ctx) == nil {
 				t.Fatal("the queue is not open")

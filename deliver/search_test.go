@@ -33,7 +33,7 @@ func (r *strictReceiver) send(p []Piece, _ Answer) result {
 	defer r.mu.Unlock()
 
 	r.requests++
-	sent := result{batch: batch{pieces: p}, elapsed: testLatency}
+	sent := result{pieces: p, elapsed: testLatency}
 	if slices.ContainsFunc(p, func(q Piece) bool { return r.isInvalid(q) || q.Time < r.newest[q.Series] }) {
 		sent.Answer = Answer{Outcome: Refused, Blame: OutOfOrder}
 		return sent

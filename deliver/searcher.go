@@ -36,7 +36,7 @@ func (s *batchSender) searchBatch(ctx context.Context, r result, j job) (rest ba
 		sent, err := s.postPart(ctx, p, j, cause)
 		if err != nil {
 			abort(err)
-			return result{Answer: Answer{Outcome: Kept}}
+			return result{Outcome: Kept}
 		}
 		return sent
 	}

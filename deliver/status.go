@@ -33,19 +33,17 @@ type Status struct {
 func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	stats := e.Stats()
 	s := Status{
-		Endpoint: status.Endpoint{
-			Name:      e.cfg.Key(),
-			URL:       e.cfg.Redacted(),
-			Unit:      e.cfg.Items,
-			Backlog:   stats.Items,
-			Bytes:     stats.Bytes,
-			Sent:      t.Sent,
-			SentBytes: t.SentBytes,
-			Dropped:   map[string]int64{},
-			Retried:   e.client.load.retried.Load(),
-			DiskFault: stats.DiskFault,
-		},
-		Rejected: e.client.load.rejected.Load(),
+		Name:      e.cfg.Key(),
+		URL:       e.cfg.Redacted(),
+		Unit:      e.cfg.Items,
+		Backlog:   stats.Items,
+		Bytes:     stats.Bytes,
+		Sent:      t.Sent,
+		SentBytes: t.SentBytes,
+		Dropped:   map[string]int64{},
+		Retried:   e.client.load.retried.Load(),
+		DiskFault: stats.DiskFault,
+		Rejected:  e.client.load.rejected.Load(),
 	}
 
 	maps.Copy(s.Dropped, t.Dropped)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 )
@@ -93,7 +92,7 @@ func serveContribKubelet(fx *contribFixture) {
 func serveContribAPI(fx *contribFixture) {
 	api := kubefake.Start(fx.t)
 	api.Set("pods", decodeContribObject[corev1.Pod](fx, "pod.json"))
-	api.Set("pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "other", UID: "pod-2"}})
+	api.Set("pods", &corev1.Pod{Namespace: "shop", Name: "other", UID: "pod-2"})
 	api.Set("nodes", decodeContribObject[corev1.Node](fx, "node.json"))
 
 	// The fake has no discovery, which the receivers need.

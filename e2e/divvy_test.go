@@ -179,8 +179,7 @@ func (d *divvy) awaitExit(limit time.Duration) int {
 	select {
 	case err := <-d.exit:
 		d.exit <- err
-		var status *exec.ExitError
-		if errors.As(err, &status) {
+		if status, ok := errors.AsType[*exec.ExitError](err); ok {
 			return status.ExitCode()
 		}
 		return 0

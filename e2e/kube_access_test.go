@@ -172,7 +172,7 @@ func omitWatchVerbs(rights []string) (out []string) {
 // "verb resource".
 func (d *divvy) listDenied() (out []string) {
 	for _, c := range d.fetchComponents() {
-		for _, line := range strings.Split(c.Health.Message, "\n") {
+		for line := range strings.SplitSeq(c.Health.Message, "\n") {
 			what, _, found := strings.Cut(line, " is forbidden")
 			words := strings.Fields(what)
 			if found && len(words) > 1 {
@@ -284,16 +284,17 @@ func addObjects(t *testing.T, api *kubetest.Server, namespace string) {
 	path := networking.HTTPIngressPath{Path: "/cart", PathType: &prefix, Backend: networking.IngressBackend{
 		Service: &networking.IngressServiceBackend{Name: "front", Port: networking.ServiceBackendPort{Number: 80}},
 	}}
-	node, err := c.CoreV1().Nodes().Create(ctx, &core.Node{ObjectMeta: metav1.ObjectMeta{Name: "n7", Labels: map[string]string{"zone": "z1"}}}, opts)
+	node, err := c.CoreV1().Nodes().Create(ctx, &core.Node{Name: "n7", Labels: map[string]string{"zone": "z1"}}, opts)
 	check(t, err)
 	node.Status.Addresses = []core.NodeAddress{{Type: core.NodeInternalIP, Address: "192.0.2.7"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10250
 	_, err = c.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{})
 	check(t, err)
 	_, err = c.NetworkingV1().Ingresses(namespace).Create(ctx, &networking.Ingress{ObjectMeta: meta, Spec: networking.IngressSpec{
-		Rules: []networking.IngressRule{{Host: "shop.example.org", IngressRuleValue: networking.IngressRuleValue{
+		Rules: []networking.IngressRule{{
+			Host: "shop.example.org",
 			HTTP: &networking.HTTPIngressRuleValue{Paths: []networking.HTTPIngressPath{path}},
-		}}},
+		}},
 	}}, opts)
 	check(t, err)
 	// Endpoints is deprecated, but the operator components still discover it by default.

@@ -70,7 +70,7 @@ loki.write "out" {
 				namespace := namespaces[created%len(namespaces)]
 				now := metav1.NewTime(time.Now())
 				if _, err := api.Client().CoreV1().Events(namespace).Create(t.Context(), &core.Event{
-					ObjectMeta:     metav1.ObjectMeta{Name: fmt.Sprint("e", created)},
+					Name:           fmt.Sprint("e", created),
 					InvolvedObject: core.ObjectReference{Namespace: namespace, Name: "web", Kind: "Pod"},
 					LastTimestamp:  now, FirstTimestamp: now, Count: 1, Message: fmt.Sprintf("n=%d", created),
 				}, metav1.CreateOptions{}); err != nil {
@@ -129,7 +129,7 @@ func findEventsReader(d *divvy, namespace string) string {
 	info := string(d.fetchComponent("loki.source.kubernetes_events.all").DebugInfo)
 	_, rest, _ := strings.Cut(info, `"`+namespace+`"`)
 	_, rest, _ = strings.Cut(rest, `"read_by"`)
-	for _, part := range strings.Split(rest, `"`) {
+	for part := range strings.SplitSeq(rest, `"`) {
 		if len(part) == 1 && part >= "a" && part <= "c" {
 			return part
 		}

@@ -313,7 +313,7 @@ func configureEvents(s *storageFixture, label string, n int) {
 	api := kubefake.Start(s.t)
 	for i := 1; i <= n; i++ {
 		api.Set("events", &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprint("event-", i)},
+			Namespace: "shop", Name: fmt.Sprint("event-", i),
 			InvolvedObject: corev1.ObjectReference{Namespace: "shop", Name: "cart"},
 			LastTimestamp:  metav1.NewTime(storageTime(1)),
 			Message:        fmt.Sprint("event ", i),

@@ -70,8 +70,8 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 				return err
 			}
 			platforms = mutate.AppendManifests(platforms, mutate.IndexAddendum{
-				Add:        image,
-				Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: b.Arch}},
+				Add:      image,
+				Platform: &v1.Platform{OS: "linux", Architecture: b.Arch},
 			})
 			named, err := describeForDocker(image, "divvy:"+version+v.suffix+"-"+b.Arch)
 			if err != nil {
@@ -81,10 +81,10 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 		}
 		all = mutate.AppendManifests(all, mutate.IndexAddendum{
 			Add: platforms,
-			Descriptor: v1.Descriptor{Annotations: map[string]string{
+			Annotations: map[string]string{
 				"org.opencontainers.image.ref.name": version + v.suffix,
 				"io.containerd.image.name":          r.chooseRepository() + ":" + version + v.suffix,
-			}},
+			},
 		})
 	}
 	dir := filepath.Join(work, "image")

@@ -20,7 +20,7 @@ func TestRenamedComponentStaysInTheSignals(t *testing.T) {
 		for version := range 4 {
 			time.Sleep(time.Second)
 			for _, ledger := range p.store.listLedgers("") {
-				ledger.Add(accounting.Entry{Unit: accounting.Lines, Counts: accounting.Counts{Dropped: 15, Held: 1}})
+				ledger.Add(accounting.Entry{Unit: accounting.Lines, Dropped: 15, Held: 1})
 			}
 			if err := p.Load(mainSource(fmt.Sprintf(config, version+1))); err != nil {
 				t.Fatal(err)

@@ -87,7 +87,7 @@ func hasTransientDefect(defects []component.Defect) bool {
 }
 
 func listTransientDefect(text string) []component.Defect {
-	return []component.Defect{{Mistake: component.Mistake{Text: text}, MayPass: true}}
+	return []component.Defect{{Text: text, MayPass: true}}
 }
 
 const schemeHint = "; it must begin with http:// or https://"
@@ -120,7 +120,7 @@ func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
 	}
 
 	for _, d := range found {
-		n.defects = append(n.defects, component.Defect{Mistake: component.Mistake{Text: d.Message}})
+		n.defects = append(n.defects, component.Defect{Text: d.Message})
 		if s.dryRun {
 			d.Message = n.ID() + " will be unhealthy: " + d.Message
 			s.addWarning(d)

@@ -384,7 +384,7 @@ func FuzzLoad(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		for _, block := range strings.Split(string(content), "\n----\n") {
+		for block := range strings.SplitSeq(string(content), "\n----\n") {
 			var config strings.Builder
 			for line := range strings.Lines(block) {
 				if indented, ok := strings.CutPrefix(line, "\t"); ok {

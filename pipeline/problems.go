@@ -32,8 +32,7 @@ func (p *Problems) Unwrap() error { return p.Diagnostics }
 // Render writes err in human-readable form. Problems are shown with their source lines, and carets
 // below the offending text.
 func Render(w io.Writer, err error) error {
-	var p *Problems
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*Problems](err); ok {
 		return graph.Render(w, p.Sources, p.Diagnostics)
 	}
 

@@ -101,7 +101,7 @@ func (s *stage) buildComponent(n *node, args any) {
 		s.built = append(s.built, n.inst)
 		n.inst.hasCurrentSecrets = true
 	case len(n.defects) == 0 && lacksScheme(err.Error()) && isDeferrable(n):
-		n.defects = []component.Defect{{Mistake: component.Mistake{Text: err.Error() + schemeHint}}}
+		n.defects = []component.Defect{{Text: err.Error() + schemeHint}}
 	case len(n.defects) == 0:
 		s.reportErrors(graph.At(n.Block, "%s: %v", n.ID(), err))
 	case !isDeferred(n):

@@ -110,8 +110,8 @@ func sampleExports(t reflect.Type) any {
 	}
 
 	v := reflect.New(t).Elem()
-	for i := range v.NumField() {
-		if f := v.Field(i); f.CanSet() && f.Kind() == reflect.Slice {
+	for _, f := range v.Fields() {
+		if f.CanSet() && f.Kind() == reflect.Slice {
 			f.Set(reflect.MakeSlice(f.Type(), 1, 1))
 		}
 	}

@@ -33,7 +33,7 @@ func newFilledDisk(t *testing.T, n int) *vfs.Mem {
 // segmentFiles returns the names of the segments on fs.
 func segmentFiles(t *testing.T, fs vfs.FS) (names []string) {
 	t.Helper()
-	for _, name := range strings.Fields(listFiles(t, fs)) {
+	for name := range strings.FieldsSeq(listFiles(t, fs)) {
 		if _, _, ok := parseSegmentName(name); ok {
 			names = append(names, name)
 		}

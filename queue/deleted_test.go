@@ -261,7 +261,7 @@ func TestDeletionCountsEveryLostRecord(t *testing.T) {
 				disk.RemoveAll("q")
 				l.repairAndMaintain() // otherwise the next records would be lost with the process
 			case k < 98:
-				for _, name := range strings.Fields(listFiles(t, disk)) {
+				for name := range strings.FieldsSeq(listFiles(t, disk)) {
 					if r.IntN(2) == 0 {
 						_ = disk.Remove("q/" + name)
 					}

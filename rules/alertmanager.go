@@ -16,7 +16,6 @@ import (
 	monitoringv1alpha1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1alpha1"
 	"github.com/prometheus-operator/prometheus-operator/pkg/operator"
 	"go.yaml.in/yaml/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
@@ -42,8 +41,8 @@ func (b Base) newBuilder(lookup translate.Lookup) *alertmanager.ConfigBuilder {
 		Type: monitoringv1.AlertmanagerConfigMatcherStrategyType(b.Strategy),
 	}
 	server := &monitoringv1.Alertmanager{
-		ObjectMeta: metav1.ObjectMeta{Namespace: b.Home},
-		Spec:       monitoringv1.AlertmanagerSpec{AlertmanagerConfigMatcherStrategy: strategy},
+		Namespace: b.Home,
+		Spec:      monitoringv1.AlertmanagerSpec{AlertmanagerConfigMatcherStrategy: strategy},
 	}
 	return alertmanager.NewConfigBuilder(slog.New(slog.DiscardHandler), version, translate.Assets(lookup), server)
 }

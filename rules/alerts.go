@@ -70,10 +70,10 @@ type rejectedVersion struct {
 // NewAlerts returns an Alerts. It makes no requests until Write is called.
 func NewAlerts(cfg AlertsConfig) *Alerts {
 	return &Alerts{
-		statusTracker: statusTracker{log: cfg.Log},
-		cfg:           cfg,
-		accepted:      map[string]*objectVersion{},
-		rejected:      map[string]rejectedVersion{},
+		log:      cfg.Log,
+		cfg:      cfg,
+		accepted: map[string]*objectVersion{},
+		rejected: map[string]rejectedVersion{},
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	monitoringv1alpha1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1alpha1"
 	"go.yaml.in/yaml/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kyaml "sigs.k8s.io/yaml"
 
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
@@ -134,7 +133,7 @@ func (f *alertFixture) addObject(name, secret string) {
 
 // addSpec creates an object.
 func (f *alertFixture) addSpec(name, spec string) {
-	o := &monitoringv1alpha1.AlertmanagerConfig{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
+	o := &monitoringv1alpha1.AlertmanagerConfig{Namespace: "shop", Name: name}
 	if err := kyaml.UnmarshalStrict([]byte(spec), &o.Spec); err != nil {
 		f.t.Fatal(err)
 	}
@@ -142,7 +141,7 @@ func (f *alertFixture) addSpec(name, spec string) {
 }
 
 func (f *alertFixture) addSecret(name, url string) {
-	f.api.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Data: map[string][]byte{"url": []byte(url)}})
+	f.api.Set("secrets", &corev1.Secret{Namespace: "shop", Name: name, Data: map[string][]byte{"url": []byte(url)}})
 }
 
 // awaitConfig waits until the server's configuration contains all texts. A text with the prefix "!"
@@ -271,7 +270,7 @@ func TestAlertmanagerIsSyncedAfterOutage(t *testing.T) {
 
 // A version that cannot be rendered would make every later document fail.
 func TestObjectWithDeletedSecretHasNoVersion(t *testing.T) {
-	o := &monitoringv1alpha1.AlertmanagerConfig{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}}
+	o := &monitoringv1alpha1.AlertmanagerConfig{Namespace: "shop", Name: "a"}
 	spec := "{route: {receiver: hook}, receivers: [{name: hook, webhookConfigs: [{urlSecret: {name: one, key: url}}]}]}"
 	if err := kyaml.UnmarshalStrict([]byte(spec), &o.Spec); err != nil {
 		t.Fatal(err)

@@ -66,7 +66,8 @@ func (r *eventRecorder) createEvent(ctx context.Context, o Object) error {
 
 	now := metav1.NewTime(time.Now())
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: o.Name + ".", Namespace: o.Namespace},
+		GenerateName: o.Name + ".",
+		Namespace:    o.Namespace,
 		InvolvedObject: corev1.ObjectReference{
 			APIVersion: version,
 			Kind:       r.kind,

@@ -40,7 +40,7 @@ type Writer struct {
 
 // New returns a Writer. It makes no requests until Write is called.
 func New(cfg Config) *Writer {
-	return &Writer{statusTracker: statusTracker{log: cfg.Log}, cfg: cfg, state: newSyncState()}
+	return &Writer{log: cfg.Log, cfg: cfg, state: newSyncState()}
 }
 
 // Write keeps the ruler up to date until ctx is done. It checks isOwner before each change.

@@ -19,17 +19,15 @@ const podsPerService = 50
 func makePod(n int) *corev1.Pod {
 	app := fmt.Sprintf("shop-%d", n/podsPerService)
 	return &corev1.Pod{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: fmt.Sprintf("%s-7d9f8b6c54-%06d", app, n), ResourceVersion: fmt.Sprint(n + 1),
-			UID: types.UID(fmt.Sprintf("3f6c1b52-9d1e-4c7a-8b35-%012d", n)),
-			Labels: map[string]string{
-				"app": app, "pod-template-hash": "7d9f8b6c54",
-				"app.kubernetes.io/part-of": "payments", "app.kubernetes.io/component": "backend", "app.kubernetes.io/version": "1.24.3",
-			},
-			Annotations:     map[string]string{"prometheus.io/scrape": "true", "prometheus.io/path": "/metrics"},
-			OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: app + "-7d9f8b6c54", Controller: new(true)}},
+		APIVersion: "v1", Kind: "Pod",
+		Namespace: "shop", Name: fmt.Sprintf("%s-7d9f8b6c54-%06d", app, n), ResourceVersion: fmt.Sprint(n + 1),
+		UID: types.UID(fmt.Sprintf("3f6c1b52-9d1e-4c7a-8b35-%012d", n)),
+		Labels: map[string]string{
+			"app": app, "pod-template-hash": "7d9f8b6c54",
+			"app.kubernetes.io/part-of": "payments", "app.kubernetes.io/component": "backend", "app.kubernetes.io/version": "1.24.3",
 		},
+		Annotations:     map[string]string{"prometheus.io/scrape": "true", "prometheus.io/path": "/metrics"},
+		OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: app + "-7d9f8b6c54", Controller: new(true)}},
 		Spec: corev1.PodSpec{NodeName: fmt.Sprintf("worker-%d.eu-west-1.internal", n%2000), Containers: []corev1.Container{{
 			Name: "app", Image: "registry.eu-west-1.example.org/production/payments/shop/backend-application:1.24.3",
 			Ports: []corev1.ContainerPort{{Name: "web", ContainerPort: 8080, Protocol: "TCP"}},
@@ -47,10 +45,8 @@ func makePod(n int) *corev1.Pod {
 func makeSlice(first, substitute int) *discoveryv1.EndpointSlice {
 	name := fmt.Sprintf("shop-%d", first/podsPerService)
 	slice := &discoveryv1.EndpointSlice{
-		TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"},
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, ResourceVersion: fmt.Sprint(substitute + 1), Labels: map[string]string{discoveryv1.LabelServiceName: name},
-		},
+		APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice",
+		Namespace: "shop", Name: name, ResourceVersion: fmt.Sprint(substitute + 1), Labels: map[string]string{discoveryv1.LabelServiceName: name},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Name: new("web"), Port: new(int32(8080)), Protocol: new(corev1.ProtocolTCP)}},
 	}

@@ -162,10 +162,13 @@ func (c Component) ListCounts() []accounting.Entry {
 		}
 
 		for _, n := range s.Signals {
-			e := accounting.Entry{Step: fmt.Sprintf("%s to %s (%s)", n.Unit, s.URL, s.Name), Unit: accounting.Unit(n.Unit)}
-			e.Out = n.Sent
-			e.Held = n.Backlog
-			e.Failed = n.Dropped
+			e := accounting.Entry{
+				Step:   fmt.Sprintf("%s to %s (%s)", n.Unit, s.URL, s.Name),
+				Unit:   accounting.Unit(n.Unit),
+				Out:    n.Sent,
+				Held:   n.Backlog,
+				Failed: n.Dropped,
+			}
 			e.Failure.Error = reason
 			e.Failure.Example = s.Failure.Example
 
@@ -177,7 +180,9 @@ func (c Component) ListCounts() []accounting.Entry {
 			e := accounting.Entry{
 				Step:   c.Items + " to removed endpoints",
 				Unit:   accounting.Unit(c.Items),
-				Counts: accounting.Counts{Out: n.Sent, Held: n.Backlog, Failed: n.Dropped},
+				Out:    n.Sent,
+				Held:   n.Backlog,
+				Failed: n.Dropped,
 			}
 			list = append(list, e)
 			totals[e.Unit] = totals[e.Unit].Plus(e.Counts)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A retryingEngine has delivered data, and its last request has failed.
@@ -15,7 +14,7 @@ type retryingEngine struct{ Engine }
 func (retryingEngine) Health() (time.Time, error) { return time.Time{}, nil }
 
 func (retryingEngine) Status() []deliver.Status {
-	return []deliver.Status{{Endpoint: status.Endpoint{Sent: 1, FailingSince: time.Unix(1, 0), Err: "connection refused"}}}
+	return []deliver.Status{{Sent: 1, FailingSince: time.Unix(1, 0), Err: "connection refused"}}
 }
 
 func TestHealthNamesAShortOutage(t *testing.T) {

@@ -26,8 +26,10 @@ func NewWriter[A, C any](
 	env component.Env, items string, engine ConfigurableEngine[C], buildConfig func(*A, component.Env) C,
 ) Writer[A, C] {
 	return Writer[A, C]{
-		Component: Component{Engine: engine, ID: env.ID, Items: items},
-		update:    func(a A) error { return engine.Update(buildConfig(&a, env)) },
+		Engine: engine,
+		ID:     env.ID,
+		Items:  items,
+		update: func(a A) error { return engine.Update(buildConfig(&a, env)) },
 	}
 }
 

@@ -162,7 +162,7 @@ func newDNSScript(pairs ...string) fuzztest.Script {
 		if err != nil {
 			panic(err)
 		}
-		message := dns.Msg{MsgHdr: dns.MsgHdr{Response: true}, Answer: []dns.RR{record}}
+		message := dns.Msg{Response: true, Answer: []dns.RR{record}}
 		packed, err := message.Pack()
 		if err != nil {
 			panic(err)

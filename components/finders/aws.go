@@ -2,6 +2,7 @@ package finders
 
 import (
 	"cmp"
+	"maps"
 	"reflect"
 	"time"
 
@@ -37,9 +38,7 @@ func defaultAWSCommon() (a awsCommon) {
 // loadConfig loads the common arguments and the service-specific ones in more into c.
 func (a awsCommon) loadConfig(more any, c discovery.Config) (discovery.Config, error) {
 	settings := collectFields(reflect.ValueOf(a))
-	for name, v := range collectFields(reflect.ValueOf(more)) {
-		settings[name] = v
-	}
+	maps.Copy(settings, collectFields(reflect.ValueOf(more)))
 
 	// An empty region would trigger a lookup during unmarshalling.
 	settings["region"] = cmp.Or(a.Region, region.Unknown)

@@ -10,7 +10,6 @@ import (
 	"github.com/grafana/alloy/syntax/parser"
 	"github.com/grafana/alloy/syntax/vm"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
@@ -45,7 +44,7 @@ func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	api := kubefake.Start(t)
 	event := func(name string) {
 		api.Set("events", &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Namespace: "shop", Name: name},
+			Namespace: "shop", Name: name,
 			InvolvedObject: corev1.ObjectReference{Namespace: "shop", Name: name}, Message: "m",
 		})
 	}

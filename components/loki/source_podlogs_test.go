@@ -11,7 +11,6 @@ import (
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/loki/lokitest"
@@ -70,10 +69,10 @@ func TestSourcePodLogs(t *testing.T) {
 	pod.Kind = "Pod"
 	pod.Spec.NodeName = "n1"
 	api.Set("pods", pod)
-	api.Set("namespaces", &corev1.Namespace{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Namespace"}, ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
+	api.Set("namespaces", &corev1.Namespace{APIVersion: "v1", Kind: "Namespace", Name: "shop"})
 	source := &watch.PodLogs{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "monitoring.grafana.com/v1alpha2", Kind: "PodLogs"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "all"},
+		APIVersion: "monitoring.grafana.com/v1alpha2", Kind: "PodLogs",
+		Namespace: "shop", Name: "all",
 	}
 	source.Spec.Relabelings = []monitoringv1.RelabelConfig{{SourceLabels: []monitoringv1.LabelName{"__meta_kubernetes_pod_container_name"}, TargetLabel: "container"}}
 	api.Set("podlogs", source)

@@ -39,14 +39,12 @@ func (t *serverTLS) Validate() error {
 // loadConfig reads the files and returns the configuration of a server.
 func (t *serverTLS) loadConfig(ctx context.Context) (*tls.Config, error) {
 	cfg := configtls.ServerConfig{
-		Config: configtls.Config{
-			CertFile:   t.CertFile,
-			CertPem:    configopaque.String(t.Cert),
-			KeyFile:    t.KeyFile,
-			KeyPem:     configopaque.String(t.Key),
-			MinVersion: t.MinVersion,
-			MaxVersion: t.MaxVersion,
-		},
+		CertFile:     t.CertFile,
+		CertPem:      configopaque.String(t.Cert),
+		KeyFile:      t.KeyFile,
+		KeyPem:       configopaque.String(t.Key),
+		MinVersion:   t.MinVersion,
+		MaxVersion:   t.MaxVersion,
 		ClientCAFile: t.ClientCAFile,
 	}
 	return cfg.LoadTLSConfig(ctx)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,8 +24,8 @@ import (
 
 // nestFields puts content into nested fields, the outermost first.
 func nestFields(content []byte, path ...protowire.Number) []byte {
-	for i := len(path) - 1; i >= 0; i-- {
-		content = protowire.AppendBytes(protowire.AppendTag(nil, path[i], protowire.BytesType), content)
+	for _, p := range slices.Backward(path) {
+		content = protowire.AppendBytes(protowire.AppendTag(nil, p, protowire.BytesType), content)
 	}
 	return content
 }

@@ -55,7 +55,7 @@ func (s *tailSampler) finishTransfer(spans []ptrace.Traces) {
 	s.journal.Cancel(spans)
 	for _, d := range spans {
 		n := int64(d.SpanCount())
-		s.outlet.Flow.Ledger().Add(accounting.Entry{Unit: accounting.Spans, Counts: accounting.Counts{Held: -n}})
+		s.outlet.Flow.Ledger().Add(accounting.Entry{Unit: accounting.Spans, Held: -n})
 	}
 }
 
@@ -63,7 +63,7 @@ func (s *tailSampler) finishTransfer(spans []ptrace.Traces) {
 func (s *tailSampler) ListCounts() []accounting.Entry {
 	held := s.outlet.Flow.Ledger().CountAdded(accounting.Spans).Held
 	dropped := max(held-int64(s.state.CountUndecided()), 0)
-	return []accounting.Entry{{Unit: accounting.Spans, Counts: accounting.Counts{Dropped: dropped, Held: -dropped}}}
+	return []accounting.Entry{{Unit: accounting.Spans, Dropped: dropped, Held: -dropped}}
 }
 
 // updateRetention sets the journal's retention to the time for which the processor keeps spans. It

@@ -101,10 +101,8 @@ func randomPod(r *rand.Rand) *corev1.Pod {
 		return out
 	}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: pick(r, "shop", "default"), Name: fmt.Sprint("pod-", r.IntN(100)),
-			UID: types.UID(fmt.Sprint(r.Uint64())), Labels: entries(), Annotations: entries(),
-		},
+		Namespace: pick(r, "shop", "default"), Name: fmt.Sprint("pod-", r.IntN(100)),
+		UID: types.UID(fmt.Sprint(r.Uint64())), Labels: entries(), Annotations: entries(),
 		Spec: corev1.PodSpec{NodeName: pick(r, "", "node-1")},
 		Status: corev1.PodStatus{
 			Phase: pick(r, corev1.PodRunning, corev1.PodPending, ""), PodIP: pick(r, "10.0.0.1", "fd00::1", "10.0.0.2", ""),
@@ -144,7 +142,7 @@ func encodePodList(addresses ...string) []byte {
 	list := corev1.PodList{}
 	for i, a := range addresses {
 		host, port, _ := strings.Cut(a, ":")
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprintf("pod-%03d", i)}}
+		pod := corev1.Pod{Namespace: "shop", Name: fmt.Sprintf("pod-%03d", i)}
 		pod.Status.PodIP = host
 		var number int32
 		_, _ = fmt.Sscan(port, &number)

@@ -215,8 +215,7 @@ func (d *fileDiscoverer) logReadError(path string, err error) {
 		return
 	}
 
-	var pathErr *os.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 		err = pathErr.Err // the message already includes the path
 	}
 	err = fmt.Errorf("read %s: %w", text.Printable(path), err)

@@ -56,7 +56,7 @@ type Client struct {
 // virtual machine or the Azure CLI. AZURE_TOKEN_CREDENTIALS selects among them. Login sends no
 // requests.
 func Login(c cloud.Configuration) (azcore.TokenCredential, error) {
-	return azidentity.NewDefaultAzureCredential(&azidentity.DefaultAzureCredentialOptions{ClientOptions: azcore.ClientOptions{Cloud: c}})
+	return azidentity.NewDefaultAzureCredential(&azidentity.DefaultAzureCredentialOptions{Cloud: c})
 }
 
 // New returns a client. It sends no requests.

@@ -160,10 +160,8 @@ func New(log *slog.Logger) *Receiver {
 // TTL nor the memory budget would limit their series.
 func (r *Receiver) newConflictCounter() *prometheus.CounterVec {
 	conflicts := prometheus.V2.NewCounterVec(prometheus.CounterVecOpts{
-		CounterOpts: prometheus.CounterOpts{
-			Name: "statsd_exporter_events_conflict_total",
-			Help: "The total number of StatsD events with conflicting names.",
-		},
+		Name: "statsd_exporter_events_conflict_total",
+		Help: "The total number of StatsD events with conflicting names.",
 		VariableLabels: prometheus.ConstrainedLabels{
 			{Name: "type"},
 			{Name: "metric_name", Constraint: func(string) string { return "" }},
@@ -274,7 +272,7 @@ func (r *Receiver) handleLine(text string) {
 		r.Ledger.AddFailed(accounting.Lines, 1, accounting.Failure{Error: err.Error(), Content: text})
 		return
 	}
-	r.Ledger.Add(accounting.Entry{Unit: accounting.Lines, Counts: accounting.Counts{Out: 1, Merged: 1}})
+	r.Ledger.Add(accounting.Entry{Unit: accounting.Lines, Out: 1, Merged: 1})
 }
 
 var errInvalidLine = errors.New("the line is not valid StatsD")

@@ -189,8 +189,7 @@ func joinAny(ctx context.Context, peers []string, join func(context.Context, str
 // Foreign nodes support only the latter.
 func (j *joiner) joinPeer(ctx context.Context, addr string) error {
 	err := j.client.syncEntries(ctx, addr)
-	var rejection rejectionError
-	if errors.As(err, &rejection) {
+	if _, ok := errors.AsType[rejectionError](err); ok {
 		return err
 	}
 
@@ -208,8 +207,7 @@ func (j *joiner) joinPeer(ctx context.Context, addr string) error {
 // formatJoinError returns an error's text on one line, without the URL and with a hint at the
 // likely cause.
 func formatJoinError(err error) string {
-	var urlErr *url.Error
-	if errors.As(err, &urlErr) {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		err = urlErr.Err
 	}
 

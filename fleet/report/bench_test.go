@@ -29,7 +29,7 @@ func newBenchCluster(b *testing.B, n int, names ...string) *testCluster {
 		list = append(list, status.Target{
 			Component: component, Key: owner.TargetKey(l), Job: "kubernetes-pods", URL: fmt.Sprintf("http://10.1.%d.%d:9100/metrics", i/256, i%256),
 			Labels: l, Interval: 15 * time.Second, Clustered: true, Health: status.Up,
-			Scrape: status.Scrape{Slot: now, At: now, Duration: 3 * time.Millisecond, Bytes: 60_000, Samples: 700, Kept: 650},
+			Slot: now, At: now, Duration: 3 * time.Millisecond, Bytes: 60_000, Samples: 700, Kept: 650,
 		})
 	}
 	for _, h := range w.nodes {

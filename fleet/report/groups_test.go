@@ -104,7 +104,7 @@ func TestOlderBuildsMergeInBothDirections(t *testing.T) {
 		}
 
 		fleet.Nodes = append(fleet.Nodes,
-			Node{Name: "b", Queues: n.Queues, Details: []NodeProblem{{Key: key, Problem: Problem{Text: text}}}},
+			Node{Name: "b", Queues: n.Queues, Details: []NodeProblem{{Key: key, Text: text}}},
 			Node{Name: "c", Queues: n.Queues, Problems: []string{text}})
 		if got := listProblems(&fleet); len(got) != 1 || got[0].Nodes != NewNodeSet("a", "b", "c") {
 			t.Errorf("got %+v", got)

@@ -34,7 +34,7 @@ func TestFailureFromBeforeAReturnDoesNotCount(t *testing.T) {
 	view := owner.NewView(
 		owner.Member{Name: "a", From: at(0), Until: at(10)}, owner.Member{Name: "b", From: at(10), Until: at(100)}, owner.Member{Name: "a", From: at(100)})
 	for scraped, want := range map[int]int{9: 0, 101: 1} {
-		target := status.Target{Clustered: true, Interval: interval, Health: status.Down, Scrape: status.Scrape{At: at(scraped)}}
+		target := status.Target{Clustered: true, Interval: interval, Health: status.Down, At: at(scraped)}
 		r := New(Config{
 			Self: "a", View: cell.New(view), Now: func() time.Time { return at(120) },
 			Targets: func() []status.Target { return []status.Target{target} },

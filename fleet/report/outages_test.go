@@ -71,7 +71,7 @@ func TestFormerFailureDoesNotCountAfterTheViewHasForgottenTheOtherOwner(t *testi
 func TestEachJobAndCauseIsAProblem(t *testing.T) {
 	f := func(want string, down int, outages ...Outage) {
 		t.Helper()
-		node := Node{Name: "a", Load: Load{Failing: down}, Down: groupOutages(outages, nil, nil), Jobs: []Job{{Name: "db", Counts: Counts{Up: 7, Down: 2}}}}
+		node := Node{Name: "a", Load: Load{Failing: down}, Down: groupOutages(outages, nil, nil), Jobs: []Job{{Name: "db", Up: 7, Down: 2}}}
 
 		var got []string
 		for _, p := range listTargetProblems([]Node{node}) {

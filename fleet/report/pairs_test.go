@@ -135,7 +135,7 @@ func TestThePlacementNamesTheLocality(t *testing.T) {
 			owner.Member{Name: "b", Zone: "y", Locality: l}, owner.Member{Name: "c", Zone: "y", Locality: l},
 		).WithLoans(loans)
 		all := targetTable{at: noon, view: view, history: ownerHistory{view: view}}
-		r := targetRow{Target: status.Target{Key: 1, Clustered: true, Place: owner.NewPlace(at)}, owners: []string{"a"}}
+		r := targetRow{Key: 1, Clustered: true, Place: owner.NewPlace(at), owners: []string{"a"}}
 		if got := all.buildPlacement(&r).Why; got != want {
 			t.Errorf("%q; want %q", got, want)
 		}

@@ -23,11 +23,9 @@ func newRandomTable(r *rand.Rand, n int) targetTable {
 	for i := range n {
 		health := []string{status.Up, status.Down, status.Unknown}[r.IntN(3)]
 		tab.rows = append(tab.rows, targetRow{
-			Target: status.Target{
-				Component: []string{"x", "y"}[r.IntN(2)], Key: owner.Key(r.Uint64()), Job: "j", URL: fmt.Sprintf("http://h:%d/", r.IntN(n)),
-				Labels: labels.FromStrings("n", fmt.Sprint(i%7)), Interval: time.Minute, Clustered: true, Health: health,
-				Scrape: status.Scrape{Duration: time.Duration(r.IntN(5)), Samples: r.IntN(5)},
-			},
+			Component: []string{"x", "y"}[r.IntN(2)], Key: owner.Key(r.Uint64()), Job: "j", URL: fmt.Sprintf("http://h:%d/", r.IntN(n)),
+			Labels: labels.FromStrings("n", fmt.Sprint(i%7)), Interval: time.Minute, Clustered: true, Health: health,
+			Duration: time.Duration(r.IntN(5)), Samples: r.IntN(5),
 			owners: []string{[]string{"a", "b"}[r.IntN(2)]},
 		})
 	}
@@ -36,7 +34,7 @@ func newRandomTable(r *rand.Rand, n int) targetTable {
 
 // Both the original and the redacted URL match.
 func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
-	shown := targetRow{Target: status.Target{URL: status.HidePasswords("http://me:hunter2@h/?token=hunter2&module=a")}}
+	shown := targetRow{URL: status.HidePasswords("http://me:hunter2@h/?token=hunter2&module=a")}
 	f := func(url string, found bool) {
 		t.Helper()
 		m, err := Query{URL: url}.compile()

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -78,8 +79,8 @@ func isSameOwner(successor, former owner.Member, owned bool) bool {
 
 // findLastEvent returns the index of the last event at or before a slot, or -1.
 func (sim *simulation) findLastEvent(slot time.Time) int {
-	for i := len(sim.cfg.Events) - 1; i >= 0; i-- {
-		if !start.Add(sim.cfg.Events[i].At).After(slot) {
+	for i, v := range slices.Backward(sim.cfg.Events) {
+		if !start.Add(v.At).After(slot) {
 			return i
 		}
 	}

@@ -19,14 +19,12 @@ import (
 func newWebPod(uid, ip string) *corev1.Pod {
 	yes := true
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: "web-7d9c-" + uid, UID: types.UID(uid), CreationTimestamp: metav1.Unix(0, 0),
-			Labels:          map[string]string{"pod-template-hash": "7d9c", "team": "a", "app.kubernetes.io/name": "front"},
-			Annotations:     map[string]string{otelPrefix + "tier": "gold"},
-			OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "web-7d9c", UID: "r", Controller: &yes}},
-		},
-		Spec:   corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "app", Image: "registry:5000/web:1.2@sha256:ab"}}},
-		Status: corev1.PodStatus{PodIP: ip, HostIP: "192.168.0.1", ContainerStatuses: []corev1.ContainerStatus{{Name: "app", ContainerID: "containerd://c" + uid}}},
+		Namespace: "shop", Name: "web-7d9c-" + uid, UID: types.UID(uid), CreationTimestamp: metav1.Unix(0, 0),
+		Labels:          map[string]string{"pod-template-hash": "7d9c", "team": "a", "app.kubernetes.io/name": "front"},
+		Annotations:     map[string]string{otelPrefix + "tier": "gold"},
+		OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "web-7d9c", UID: "r", Controller: &yes}},
+		Spec:            corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "app", Image: "registry:5000/web:1.2@sha256:ab"}}},
+		Status:          corev1.PodStatus{PodIP: ip, HostIP: "192.168.0.1", ContainerStatuses: []corev1.ContainerStatus{{Name: "app", ContainerID: "containerd://c" + uid}}},
 	}
 }
 
@@ -161,9 +159,8 @@ func TestDeploymentNameComesFromOwner(t *testing.T) {
 		w := Wanted{Metadata: []string{deploymentName}, DeploymentFromOwner: fromOwner}
 		finder, yes := Finder{Table: NewTable(w)}, true
 		finder.putObject(newWebPod("1", "10.0.0.1"))
-		finder.putObject(&appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: "web-7d9c", OwnerReferences: []metav1.OwnerReference{{Kind: ownerKind, Name: "owner", UID: "d", Controller: &yes}},
-		}})
+		finder.putObject(&appsv1.ReplicaSet{
+			Namespace: "shop", Name: "web-7d9c", OwnerReferences: []metav1.OwnerReference{{Kind: ownerKind, Name: "owner", UID: "d", Controller: &yes}}})
 		m := newResource(podIP, "10.0.0.1")
 		finder.Table.Annotate(m, noSender)
 		m.Remove(podIP)

@@ -2,6 +2,7 @@ package attributes
 
 import (
 	"cmp"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -75,9 +76,7 @@ func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 	}
 
 	// Rules can also match the extracted attributes.
-	for name, value := range out.attributes {
-		out.all[name] = value
-	}
+	maps.Copy(out.all, out.attributes)
 
 	for _, c := range p.Spec.Containers {
 		out.containers = append(out.containers, w.newContainerInfo(p, c))

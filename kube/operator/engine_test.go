@@ -129,7 +129,7 @@ func eventually(t testing.TB, condition string, ok func() bool) {
 // newPod returns a pod with two ports, web and metrics.
 func newPod(name, ip string, labels map[string]string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: labels, Annotations: map[string]string{"port": "9090"}},
+		Namespace: "shop", Name: name, Labels: labels, Annotations: map[string]string{"port": "9090"},
 		Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "app", Ports: []corev1.ContainerPort{
 			{Name: "web", ContainerPort: 8080}, {Name: "metrics", ContainerPort: 9090},
 		}}}},
@@ -261,7 +261,7 @@ func TestInvalidObjectsDoNotAffectOthers(t *testing.T) {
 		t.Error(err)
 	}
 	// Fix the objects.
-	s.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "gone"}, Data: map[string][]byte{"k": []byte("hush")}})
+	s.Set("secrets", &corev1.Secret{Namespace: "shop", Name: "gone", Data: map[string][]byte{"k": []byte("hush")}})
 	s.Set("podmonitors", podMonitor(t, "regex", webPort))
 	eventually(t, "the regex is right", func() bool { return e.Objects()[2].Err == nil })
 }
@@ -269,7 +269,7 @@ func TestInvalidObjectsDoNotAffectOthers(t *testing.T) {
 func TestSecretsAreResolvedAndRedacted(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "s"}, Data: map[string][]byte{"k": []byte("hush")}})
+	s.Set("secrets", &corev1.Secret{Namespace: "shop", Name: "s", Data: map[string][]byte{"k": []byte("hush")}})
 	s.Set("podmonitors", podMonitor(t, "m", `{selector: {}, podMetricsEndpoints: [{port: web, authorization: {credentials: {name: s, key: k}}}]}`))
 	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
 	jobs := got.awaitJobs(t, "podMonitor/shop/m/0\n")
@@ -344,7 +344,7 @@ func TestDenialIsReportedAndDoesNotBlockOtherObjects(t *testing.T) {
 	if err := e.Objects()[0].Err; err != nil {
 		t.Errorf("the other: %v", err)
 	}
-	s.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
+	s.Set("nodes", &corev1.Node{Name: "n1"})
 	s.Deny("nodes", 0)
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n\t10.0.0.1:8080 job=shop/n instance=10.0.0.1:8080\n")
 }
@@ -512,10 +512,11 @@ func TestProbes(t *testing.T) {
 	s := kubefake.Start(t)
 	path := networkingv1.PathTypePrefix
 	s.Set("ingresses", &networkingv1.Ingress{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "i"},
-		Spec: networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{Host: "shop.example", IngressRuleValue: networkingv1.IngressRuleValue{
+		Namespace: "shop", Name: "i",
+		Spec: networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{
+			Host: "shop.example",
 			HTTP: &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{{Path: "/", PathType: &path}}},
-		}}}},
+		}}},
 	})
 	s.Set("probes", parseObject(t, &monitoringv1.Probe{}, "static", `{prober: {url: "p:9115"}, targets: {staticConfig: {static: [b, a]}}}`))
 	s.Set("probes", parseObject(t, &monitoringv1.Probe{}, "ingress", `{prober: {url: "p:9115"}, targets: {ingress: {selector: {}}}}`))

@@ -45,14 +45,12 @@ func BenchmarkPodMemory(b *testing.B) {
 func fullPod() *corev1.Pod {
 	yes := true
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: "web-7d9c5b8f6d-x2x4z", UID: "3f0a1a2e-7b1c-4b53-9a63-0f1d0c6f9f11",
-			Labels:          map[string]string{"app.kubernetes.io/name": "web", "app.kubernetes.io/instance": "web", "pod-template-hash": "7d9c5b8f6d"},
-			Annotations:     map[string]string{"prometheus.io/scrape": "true", lastApplied: string(make([]byte, 1000))},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web-7d9c5b8f6d", Controller: &yes}},
-			ManagedFields:   []metav1.ManagedFieldsEntry{{Manager: "kubelet", FieldsV1: metav1.NewFieldsV1(strings.Repeat(" ", 4096))}},
-		},
-		Spec: corev1.PodSpec{NodeName: "n1", Volumes: []corev1.Volume{{Name: "config"}, {Name: "token"}}},
+		Namespace: "shop", Name: "web-7d9c5b8f6d-x2x4z", UID: "3f0a1a2e-7b1c-4b53-9a63-0f1d0c6f9f11",
+		Labels:          map[string]string{"app.kubernetes.io/name": "web", "app.kubernetes.io/instance": "web", "pod-template-hash": "7d9c5b8f6d"},
+		Annotations:     map[string]string{"prometheus.io/scrape": "true", lastApplied: string(make([]byte, 1000))},
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web-7d9c5b8f6d", Controller: &yes}},
+		ManagedFields:   []metav1.ManagedFieldsEntry{{Manager: "kubelet", FieldsV1: metav1.NewFieldsV1(strings.Repeat(" ", 4096))}},
+		Spec:            corev1.PodSpec{NodeName: "n1", Volumes: []corev1.Volume{{Name: "config"}, {Name: "token"}}},
 		Status: corev1.PodStatus{
 			Phase: corev1.PodRunning, PodIP: "10.0.0.1", HostIP: "192.168.0.1",
 			ContainerStatuses: []corev1.ContainerStatus{{Name: "app", ContainerID: "containerd://0f1d0c6f9f11", Image: "registry.example/web:1"}},

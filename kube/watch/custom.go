@@ -28,14 +28,14 @@ func newCustomTransform(newObject func() runtime.Object) cache.TransformFunc {
 			return obj, nil // already decoded, or a tombstone
 		}
 
-		out := &Custom{ObjectMeta: metav1.ObjectMeta{
+		out := &Custom{
 			Namespace:         u.GetNamespace(),
 			Name:              u.GetName(),
 			UID:               u.GetUID(),
 			ResourceVersion:   u.GetResourceVersion(),
 			Generation:        u.GetGeneration(),
 			CreationTimestamp: u.GetCreationTimestamp(),
-		}}
+		}
 		unstructured.RemoveNestedField(u.Object, "status")
 		unstructured.RemoveNestedField(u.Object, "metadata", "managedFields")
 

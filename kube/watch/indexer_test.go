@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 )
 
@@ -25,7 +24,7 @@ func TestPackedIndexerEqualsAPlainOne(t *testing.T) {
 	plain := cache.NewIndexer(cache.MetaNamespaceKeyFunc, indexes)
 	ours := packedIndexer{cache.NewIndexer(cache.MetaNamespaceKeyFunc, adaptIndexes(indexes, indexes)), indexes}
 	for step := range 100 {
-		slice := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Namespace: "s", Name: []string{"a", "b", "c", "d", "e\x00f"}[random.IntN(5)]}}
+		slice := &discoveryv1.EndpointSlice{Namespace: "s", Name: []string{"a", "b", "c", "d", "e\x00f"}[random.IntN(5)]}
 		for range random.IntN(8) {
 			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
 				TargetRef: &pods[random.IntN(len(pods))], NodeName: new(fmt.Sprint("n", random.IntN(3))),

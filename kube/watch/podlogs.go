@@ -10,14 +10,14 @@ import (
 // labels.
 type PodLogs struct {
 	metav1.TypeMeta   `json:",inline"`
-	metav1.ObjectMeta `json:"metadata,omitempty"`
+	metav1.ObjectMeta `json:"metadata"`
 	Spec              PodLogsSpec `json:"spec"`
 }
 
 // PodLogsSpec is the specification of a PodLogs.
 type PodLogsSpec struct {
 	Selector          metav1.LabelSelector         `json:"selector"`
-	NamespaceSelector metav1.LabelSelector         `json:"namespaceSelector,omitempty"`
+	NamespaceSelector metav1.LabelSelector         `json:"namespaceSelector"`
 	Relabelings       []monitoringv1.RelabelConfig `json:"relabelings,omitempty"`
 }
 

@@ -167,11 +167,11 @@ func trimReplicaSet(obj any) (any, error) {
 		return obj, nil
 	}
 
-	return &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
+	return &appsv1.ReplicaSet{
 		Namespace:       r.Namespace,
 		Name:            r.Name,
 		UID:             r.UID,
 		ResourceVersion: r.ResourceVersion,
 		OwnerReferences: r.OwnerReferences,
-	}}, nil
+	}, nil
 }

@@ -45,7 +45,7 @@ func eventually(t *testing.T, condition string, ok func() bool) {
 }
 
 func newNamespace(name string) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	return &corev1.Namespace{Name: name}
 }
 
 func TestEqualKeysShareOneWatch(t *testing.T) {
@@ -124,7 +124,7 @@ func TestCacheIsKeptWhileServerIsDown(t *testing.T) {
 
 func TestUndecodableObjectDoesNotHideOthers(t *testing.T) {
 	s := kubefake.Start(t)
-	s.Set("podmonitors", &monitoringv1.PodMonitor{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "good"}})
+	s.Set("podmonitors", &monitoringv1.PodMonitor{Namespace: "shop", Name: "good"})
 	s.Set("podmonitors", &unstructured.Unstructured{Object: map[string]any{
 		"metadata": map[string]any{"namespace": "shop", "name": "bad"}, "spec": map[string]any{"selector": "all of them"},
 	}})

@@ -20,7 +20,7 @@ func BenchmarkLine(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s := New(Config{Settings: Settings{Client: c, Next: logs.Fanout(nil)}, Log: slog.New(slog.DiscardHandler)})
+	s := New(Config{Client: c, Next: logs.Fanout(nil), Log: slog.New(slog.DiscardHandler)})
 	if s.positions, err = openPositions(vfs.NewMem(), "dir"); err != nil {
 		b.Fatal(err)
 	}

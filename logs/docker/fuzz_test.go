@@ -48,7 +48,7 @@ func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, res
 			}
 		},
 	})
-	s := New(Config{Settings: Settings{Client: c, Next: newReceiver()}, Log: slog.New(slog.DiscardHandler)})
+	s := New(Config{Client: c, Next: newReceiver(), Log: slog.New(slog.DiscardHandler)})
 	if s.positions, err = openPositions(vfs.NewMem(), "dir"); err != nil {
 		t.Fatal(err)
 	}

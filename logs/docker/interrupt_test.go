@@ -29,7 +29,7 @@ func TestTargetRemovedDuringTheRequestIsReadToItsEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Config{Settings: Settings{Client: c, Next: newReceiver()}, Log: slog.New(slog.DiscardHandler)})
+	s := New(Config{Client: c, Next: newReceiver(), Log: slog.New(slog.DiscardHandler)})
 	f := s.newFollower("a", c, newProgress("a", position{}))
 	f.targeted, transport.interrupt = true, func() { f.interrupt() }
 	if result := f.pollContainer(t.Context()); nextAction(result, false) != pollNow {

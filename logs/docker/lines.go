@@ -88,7 +88,7 @@ func (l *partialLine) flush(emit func(logLine)) {
 
 // discardText drops the line. The next one starts at offset, if it has the same timestamp.
 func (l *partialLine) discardText(offset uint32) {
-	*l = partialLine{logLine: logLine{time: l.time, ending: lineEnding{offset: offset}}}
+	*l = partialLine{time: l.time, ending: lineEnding{offset: offset}}
 }
 
 // flushAll emits the unterminated lines at the end of the log.

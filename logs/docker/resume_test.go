@@ -77,7 +77,7 @@ func (m *memoryLog) writeLine(stream int, at int64, text, ending string) {
 // the new stored position.
 func (m *memoryLog) readAfterRestart(t *testing.T, ended bool) position {
 	t.Helper()
-	s := New(Config{Settings: Settings{Next: m.sink}, Log: slog.New(slog.DiscardHandler)})
+	s := New(Config{Next: m.sink, Log: slog.New(slog.DiscardHandler)})
 	var err error
 	m.disk = m.disk.Crash()
 	if s.positions, err = openPositions(m.disk, "dir"); err != nil {

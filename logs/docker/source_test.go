@@ -146,8 +146,8 @@ func startSource(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink
 		t.Fatal(err)
 	}
 	s := New(Config{
-		Settings: Settings{Client: c, Targets: targetsOf(ids...), Next: next, Every: time.Minute},
-		Disk:     disk, Dir: "dir", Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
+		Client: c, Targets: targetsOf(ids...), Next: next, Every: time.Minute,
+		Disk: disk, Dir: "dir", Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

@@ -25,7 +25,7 @@ func newRule(t testing.TB, action relabel.Action, sources, regex, target, replac
 		Action: action, Regex: relabel.MustNewRegexp(regex), Separator: ";", TargetLabel: target, Replacement: replacement,
 		NameValidationScheme: model.UTF8Validation,
 	}
-	for _, name := range strings.Fields(sources) {
+	for name := range strings.FieldsSeq(sources) {
 		r.SourceLabels = append(r.SourceLabels, model.LabelName(name))
 	}
 	return r

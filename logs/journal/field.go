@@ -2,6 +2,7 @@ package journal
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -64,11 +65,9 @@ func priorityKeyword(priority string) string {
 
 // appendQuoted appends text as a string in JSON, as encoding/json writes it.
 func appendQuoted(dst, text []byte) []byte {
-	for _, c := range text {
-		if mayNeedEscaping(c) {
-			quoted, _ := json.Marshal(string(text)) // a string cannot fail
-			return append(dst, quoted...)
-		}
+	if slices.ContainsFunc(text, mayNeedEscaping) {
+		quoted, _ := json.Marshal(string(text)) // a string cannot fail
+		return append(dst, quoted...)
 	}
 
 	dst = append(dst, '"')

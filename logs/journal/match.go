@@ -13,12 +13,7 @@ type fieldMatch struct {
 }
 
 func (m fieldMatch) hasValue(value []byte) bool {
-	for _, v := range m.values {
-		if v == string(value) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(m.values, string(value))
 }
 
 // maxMatches bounds how many fields are matched: see converter.found.
@@ -28,7 +23,7 @@ const maxMatches = 64
 // alternatives; an entry has to satisfy every field.
 func parseMatches(text string) ([]fieldMatch, error) {
 	var list []fieldMatch
-	for _, part := range strings.Fields(text) {
+	for part := range strings.FieldsSeq(text) {
 		name, value, ok := strings.Cut(part, "=")
 		if !ok || !isFieldName(name) {
 			return nil, fmt.Errorf("matches has %q: write FIELD=value, as in _SYSTEMD_UNIT=ssh.service", part)

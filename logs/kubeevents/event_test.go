@@ -29,7 +29,7 @@ func TestLinesMatchAlloy(t *testing.T) {
 		}
 	}
 	f(&corev1.Event{
-		ObjectMeta:          metav1.ObjectMeta{Namespace: "shop", Name: "web-1.17", ResourceVersion: "161706"},
+		Namespace: "shop", Name: "web-1.17", ResourceVersion: "161706",
 		InvolvedObject:      corev1.ObjectReference{Kind: "Pod", Namespace: "shop", Name: "web-1", APIVersion: "v1", ResourceVersion: "161557"},
 		ReportingController: "kubelet", ReportingInstance: "worker-2", Source: corev1.EventSource{Component: "kubelet", Host: "worker-2"},
 		Reason: "Failed", Type: "Warning", Count: 3, Message: "Failed to pull image \"shop/web:<none>\":\tnot found",
@@ -48,9 +48,9 @@ func TestTimestampIsLastOccurrence(t *testing.T) {
 	}
 	second, micro := func(s string) metav1.Time { return metav1.NewTime(parseClock(s)) }, func(s string) metav1.MicroTime { return metav1.NewMicroTime(parseClock(s)) }
 	f("10:00:05", corev1.Event{FirstTimestamp: second("10:00:01"), LastTimestamp: second("10:00:05"), EventTime: micro("10:00:05.5")})
-	f("10:00:01.5", corev1.Event{EventTime: micro("10:00:01.5"), ObjectMeta: metav1.ObjectMeta{CreationTimestamp: second("10:00:02")}})
+	f("10:00:01.5", corev1.Event{EventTime: micro("10:00:01.5"), CreationTimestamp: second("10:00:02")})
 	f("10:40:00.25", corev1.Event{EventTime: micro("10:00:01.5"), Series: &corev1.EventSeries{Count: 9, LastObservedTime: micro("10:40:00.25")}})
-	f("10:00:02", corev1.Event{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: second("10:00:02")}})
+	f("10:00:02", corev1.Event{CreationTimestamp: second("10:00:02")})
 }
 
 func TestCursorDetectsNewEvents(t *testing.T) {

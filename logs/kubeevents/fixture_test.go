@@ -188,7 +188,7 @@ func (fx *fixture) emitEvent(namespace, name string, count int32) {
 	fx.created++
 	now := metav1.NewTime(time.Now().UTC().Truncate(time.Second))
 	fx.Set("events", &corev1.Event{
-		ObjectMeta:     metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		InvolvedObject: corev1.ObjectReference{Namespace: namespace, Name: name, Kind: "Pod"},
 		LastTimestamp:  now, Count: count, Message: fmt.Sprintf("n=%d", fx.created),
 	})

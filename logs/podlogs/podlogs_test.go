@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
@@ -32,8 +31,8 @@ func newPodLogs(t *testing.T, name, spec string) *watch.PodLogs {
 
 func newPod(namespace, name string, labels map[string]string) *corev1.Pod {
 	return &corev1.Pod{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: "u", Labels: labels, Annotations: map[string]string{"a/b": "c"}},
+		APIVersion: "v1", Kind: "Pod",
+		Namespace: namespace, Name: name, UID: "u", Labels: labels, Annotations: map[string]string{"a/b": "c"},
 		Spec: corev1.PodSpec{
 			NodeName:       "n1",
 			InitContainers: []corev1.Container{{Name: "prepare", Image: "i"}}, Containers: []corev1.Container{{Name: "app", Image: "i"}},
@@ -85,7 +84,7 @@ func TestEphemeralContainersAreFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := newPod("shop", "web", nil)
-	p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{EphemeralContainerCommon: corev1.EphemeralContainerCommon{Name: "debugger", Image: "i"}}}
+	p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{Name: "debugger", Image: "i"}}
 	p.Status.EphemeralContainerStatuses = []corev1.ContainerStatus{{Name: "debugger", ContainerID: "containerd://2"}}
 	got := selectContainers([]podSelection{c}, []*corev1.Pod{p}, map[string]kube.Set{"shop": nil})
 	want := []string{"container=prepare job=shop/x", "container=app job=shop/x", "container=debugger debug=true job=shop/x"}
@@ -112,7 +111,7 @@ func TestInvalidObjectReturnsReason(t *testing.T) {
 // Changes to objects and pods are published, and an invalid object is reported.
 func TestFinderFollowsTheCluster(t *testing.T) {
 	api := kubefake.Start(t)
-	api.Set("namespaces", &corev1.Namespace{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Namespace"}, ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
+	api.Set("namespaces", &corev1.Namespace{APIVersion: "v1", Kind: "Namespace", Name: "shop"})
 	api.Set("pods", newPod("shop", "web", nil))
 	api.Set("podlogs", newPodLogs(t, "good", `{selector: {}}`))
 	api.Set("podlogs", newPodLogs(t, "bad", `{selector: {}, relabelings: [{regex: "("}]}`))

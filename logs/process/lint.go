@@ -8,7 +8,7 @@ import (
 
 // Lint describes valid stages that probably do not work as intended.
 func Lint(stages []Stage) []string {
-	l := linter{valueUsage: valueUsage{read: map[string]bool{}, written: map[string]bool{}}}
+	l := linter{read: map[string]bool{}, written: map[string]bool{}}
 	l.checkStages(stageRef{}, stages)
 	return l.warnings
 }

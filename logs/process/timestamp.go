@@ -3,6 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -112,8 +113,8 @@ type undatedLine struct {
 
 // backdateLines gives the undated lines of a stream times just before that of the next line.
 func (w *workspace) backdateLines(last *timestampHistory, ns int64) {
-	for i := len(w.undated) - 1; i >= 0; i-- {
-		if u := w.undated[i]; u.last == last {
+	for _, u := range slices.Backward(w.undated) {
+		if u.last == last {
 			ns--
 			w.out[u.out].Time = ns
 		}

@@ -203,19 +203,19 @@ func pushMessage(t testing.TB) protoreflect.MessageDescriptor {
 			f.Label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum()
 		}
 		if message != "" {
-			f.TypeName = proto.String(".p." + message)
+			f.TypeName = new(".p." + message)
 		}
 		return f
 	}
 	const text, number, message = descriptorpb.FieldDescriptorProto_TYPE_BYTES, descriptorpb.FieldDescriptorProto_TYPE_INT64, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
-		Name: proto.String("p.proto"), Package: proto.String("p"), Syntax: proto.String("proto3"),
+		Name: new("p.proto"), Package: new("p"), Syntax: new("proto3"),
 		MessageType: []*descriptorpb.DescriptorProto{
-			{Name: proto.String("Push"), Field: []*descriptorpb.FieldDescriptorProto{field("streams", 1, message, "Stream", true)}},
-			{Name: proto.String("Stream"), Field: []*descriptorpb.FieldDescriptorProto{field("labels", 1, text, "", false), field("entries", 2, message, "Entry", true)}},
-			{Name: proto.String("Entry"), Field: []*descriptorpb.FieldDescriptorProto{field("at", 1, message, "At", false), field("line", 2, text, "", false), field("meta", 3, message, "Pair", true)}},
-			{Name: proto.String("At"), Field: []*descriptorpb.FieldDescriptorProto{field("sec", 1, number, "", false), field("nano", 2, descriptorpb.FieldDescriptorProto_TYPE_INT32, "", false)}},
-			{Name: proto.String("Pair"), Field: []*descriptorpb.FieldDescriptorProto{field("name", 1, text, "", false), field("value", 2, text, "", false)}},
+			{Name: new("Push"), Field: []*descriptorpb.FieldDescriptorProto{field("streams", 1, message, "Stream", true)}},
+			{Name: new("Stream"), Field: []*descriptorpb.FieldDescriptorProto{field("labels", 1, text, "", false), field("entries", 2, message, "Entry", true)}},
+			{Name: new("Entry"), Field: []*descriptorpb.FieldDescriptorProto{field("at", 1, message, "At", false), field("line", 2, text, "", false), field("meta", 3, message, "Pair", true)}},
+			{Name: new("At"), Field: []*descriptorpb.FieldDescriptorProto{field("sec", 1, number, "", false), field("nano", 2, descriptorpb.FieldDescriptorProto_TYPE_INT32, "", false)}},
+			{Name: new("Pair"), Field: []*descriptorpb.FieldDescriptorProto{field("name", 1, text, "", false), field("value", 2, text, "", false)}},
 		},
 	}, nil)
 	if err != nil {

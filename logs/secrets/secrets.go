@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -223,15 +224,16 @@ func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 // publishLive sends a redacted line and the rules that matched to live debugging.
 func (f *Filter) publishLive(e *logs.Entry, found []rules.Finding) {
 	f.live.Publish(func() string {
-		text := e.Stream.Labels.String() + " " + string(e.Line)
+		var text strings.Builder
+		text.WriteString(e.Stream.Labels.String() + " " + string(e.Line))
 		for i, finding := range found {
 			if i == 0 {
-				text += " <= without "
+				text.WriteString(" <= without ")
 			} else {
-				text += ", "
+				text.WriteString(", ")
 			}
-			text += finding.Rule
+			text.WriteString(finding.Rule)
 		}
-		return text
+		return text.String()
 	})
 }

@@ -28,7 +28,7 @@ func (o *fileOpener) openFile(path string, l *log, now time.Time) (*file, error)
 		return nil, err
 	}
 
-	f := &file{descriptor: descriptor{fd: fd, path: path}, log: l, opened: now, limit: math.MaxInt64}
+	f := &file{fd: fd, path: path, log: l, opened: now, limit: math.MaxInt64}
 	f.fileInfo, err = statFile(fd)
 	if err == nil {
 		err = f.checkType()

@@ -1,6 +1,7 @@
 package exposition
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -93,10 +94,5 @@ func InFamily(name, family string, metric model.MetricType) bool {
 		return true
 	}
 
-	for _, s := range suffixes[metric] {
-		if rest == s {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(suffixes[metric], rest)
 }

@@ -19,7 +19,7 @@ func TestClassify(t *testing.T) {
 		}
 	}
 	withText := func(status int, text string) response {
-		return response{Reply: deliver.Reply{Status: status, Text: text}}
+		return response{Status: status, Text: text}
 	}
 	code := func(status int) response { return withText(status, "") }
 	for _, kind := range []uint8{rw1, rw2, md} {
@@ -32,7 +32,7 @@ func TestClassify(t *testing.T) {
 		} {
 			f(code(status), kind, keep, want)
 		}
-		f(response{Reply: deliver.Reply{Err: errors.New("connection reset")}}, kind, keep, deliver.Failed)
+		f(response{Err: errors.New("connection reset")}, kind, keep, deliver.Failed)
 		f(code(429), kind, Queue{}, deliver.Rejected)
 		f(code(401), kind, Queue{DropBarred: true}, deliver.Rejected)
 		f(code(500), kind, Queue{DropBarred: true}, deliver.Failed)
@@ -48,15 +48,15 @@ func TestClassify(t *testing.T) {
 	f(withText(400, "Client sent an HTTP request to an HTTPS server."), rw1, keep, deliver.Barred)
 	f(withText(400, "<html>\r\n<head><title>400 Bad Request</title></head>"), rw1, keep, deliver.Barred)
 	f(withText(400, "MemoryCircuitBreakerError"), rw1, keep, deliver.Failed)
-	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true, written: 3}, rw2, keep, deliver.Stored)
-	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Stored)
+	f(response{Status: 400, Text: "out of order sample for series {}", confirmed: true, written: 3}, rw2, keep, deliver.Stored)
+	f(response{Status: 400, Text: "out of order sample for series {}", confirmed: true}, rw2, keep, deliver.Stored)
 }
 
 // Receivers word the same cause differently.
 func TestErrorTextDeterminesRejectionCause(t *testing.T) {
 	f := func(text string, want deliver.Blame) {
 		t.Helper()
-		if o, b := classifyResponse(response{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); b != want {
+		if o, b := classifyResponse(response{Status: 400, Text: text}, wire.KindWrite1, Queue{}); b != want {
 			t.Errorf("%q is %s with blame %d; want blame %d", text, o, b, want)
 		}
 	}
@@ -88,7 +88,7 @@ func TestErrorPatternsAreLowerCase(t *testing.T) {
 func TestTextShowsWhetherTheValidPartIsStored(t *testing.T) {
 	f := func(status int, text string, want deliver.Outcome) {
 		t.Helper()
-		r := response{Reply: deliver.Reply{Status: status, Text: text}}
+		r := response{Status: status, Text: text}
 		if got, _ := classifyResponse(r, wire.KindWrite1, Queue{Retry429: true}); got != want {
 			t.Errorf("%d %q is %s, want %s", status, text, got, want)
 		}

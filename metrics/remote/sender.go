@@ -138,7 +138,7 @@ func (e *endpoint) recordRejected(rejected wire.Counts, a deliver.Answer) {
 // probe sends a request without samples. tenant may be empty.
 func (e *endpoint) probe(ctx context.Context, tenant string) deliver.Answer {
 	emptySnappyBlock := []byte{0}
-	empty := message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}, tenant: tenant}
+	empty := message{Kind: wire.KindWrite1, Body: emptySnappyBlock, tenant: tenant}
 
 	resp := e.postMessage(ctx, empty, 0)
 	return resp.Answer(resp.Outcome(), deliver.Unnamed)

@@ -51,7 +51,7 @@ func (c *tenantCounters) touchLocked(tenant string) *tenantCounts {
 	if !known {
 		i = len(c.list)
 		c.indexOf[tenant] = i
-		c.list = append(c.list, tenantCounts{Tenant: status.Tenant{Name: tenant}})
+		c.list = append(c.list, tenantCounts{Name: tenant})
 	}
 
 	n := &c.list[i]

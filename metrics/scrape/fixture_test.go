@@ -22,7 +22,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -384,9 +383,9 @@ func defaultConfig() Config {
 		MetricsPath: "/metrics", Scheme: "http", Compression: true,
 		HTTP:      config.DefaultHTTPClientConfig,
 		Protocols: []Protocol{OpenMetrics100, PrometheusText004}, Fallback: PrometheusText004,
-		EscapingScheme: model.NoEscaping,
-		Rules:          walk.Rules{ValidationScheme: model.UTF8Validation, HonorTimestamps: true},
-		Self:           "me", View: cell.New(owner.Alone("me")),
+		EscapingScheme:   model.NoEscaping,
+		ValidationScheme: model.UTF8Validation, HonorTimestamps: true,
+		Self: "me", View: cell.New(owner.Alone("me")),
 	}
 }
 

@@ -152,9 +152,7 @@ func TestBothSidesOfPartitionScrapeAllTargets(t *testing.T) {
 		cut := time.Now().Round(0)
 		all := map[string]owner.Member{}
 		time.Sleep(3 * time.Second)
-		for name, m := range c.members {
-			all[name] = m
-		}
+		maps.Copy(all, c.members)
 		gone := func(names ...string) {
 			for name, m := range all {
 				c.members[name] = m

@@ -16,7 +16,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -67,7 +66,7 @@ func TestScrapeCacheHandlesReorderedLines(t *testing.T) {
 			r.serveText("a:80", body)
 			var want []string
 			seen := map[string]bool{}
-			for _, l := range strings.Split(strings.TrimSpace(body), "\n") {
+			for l := range strings.SplitSeq(strings.TrimSpace(body), "\n") {
 				f := strings.Fields(l)
 				if !seen[f[0]] {
 					want = append(want, fmt.Sprintf("{%q} %s", f[0], f[1]))
@@ -301,7 +300,7 @@ func TestTimestampIsTheSlotUnlessLate(t *testing.T) {
 	f := func(interval, late, waited, want time.Duration) {
 		t.Helper()
 		made := time.Now()
-		j := job{id: &identity{Target: walk.Target{Interval: interval}}, slot: slot, late: late, scheduledAt: made}
+		j := job{id: &identity{Interval: interval}, slot: slot, late: late, scheduledAt: made}
 		if got := j.timestamp(made.Add(waited)).Sub(slot); got != want {
 			t.Errorf("interval %s, late by %s and %s: stamped %s after the slot; want %s", interval, late, waited, got, want)
 		}

@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/processor"
 	"go.opentelemetry.io/collector/processor/batchprocessor"
 	"go.opentelemetry.io/otel/metric/noop"
@@ -16,7 +15,7 @@ import (
 
 func TestBatchClosesAtSizeOrTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		set := processor.Settings{TelemetrySettings: component.TelemetrySettings{Logger: zap.NewNop(), MeterProvider: noop.NewMeterProvider()}}
+		set := processor.Settings{Logger: zap.NewNop(), MeterProvider: noop.NewMeterProvider()}
 		b, err := newBatcher(set, &batchprocessor.Config{Timeout: 10 * time.Second, SendBatchSize: 5, SendBatchMaxSize: 8}, otel.Input{})
 		if err != nil {
 			t.Fatal(err)

@@ -114,7 +114,7 @@ func FuzzEnvEscapingRoundTrip(f *testing.F) {
 	f.Add("a=b, c%")
 	f.Fuzz(func(t *testing.T, value string) {
 		read := func(text string) (attributeMap, error) {
-			return (&detection{Machine: Machine{Getenv: func(string) string { return text }}}).detectEnv(t.Context())
+			return (&detection{Getenv: func(string) string { return text }}).detectEnv(t.Context())
 		}
 		_, _ = read(value)
 		if got, err := read("key=" + url.QueryEscape(value)); err != nil || got["key"] != value {

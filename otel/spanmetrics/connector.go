@@ -140,17 +140,17 @@ func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 // findResourceLocked returns the series of a resource. The result is nil if there is no memory for a
 // new one. The caller must hold mu.
 func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) *resourceSeries {
-	key := ""
+	var key strings.Builder
 	for _, name := range sortedNames(attributes) {
 		if c.isKeyAttribute(name) {
 			v, _ := attributes.Get(name)
-			key += name + "\x00" + v.AsString() + "\x00"
+			key.WriteString(name + "\x00" + v.AsString() + "\x00")
 		}
 	}
 
-	r := c.resources[key]
+	r := c.resources[key.String()]
 	if r == nil {
-		if c.memory.AdmitSeries(estimateSeries(attributes.Len(), len(key))) != nil {
+		if c.memory.AdmitSeries(estimateSeries(attributes.Len(), len(key.String()))) != nil {
 			return nil
 		}
 
@@ -161,7 +161,7 @@ func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) 
 			events:     seriesTable{},
 		}
 		attributes.CopyTo(r.attributes)
-		c.resources[key] = r
+		c.resources[key.String()] = r
 	}
 
 	r.lastSeen = now

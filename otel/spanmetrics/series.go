@@ -127,13 +127,13 @@ func (t seriesTable) removeExpired(now time.Time, c *Config) {
 // parseWeight returns the number of spans that a sampled span stands for. The trace state has the
 // sampler's rejection threshold: ot=th:8 means that half of the spans were dropped.
 func parseWeight(state string) float64 {
-	for _, vendor := range strings.Split(state, ",") {
+	for vendor := range strings.SplitSeq(state, ",") {
 		fields, ok := strings.CutPrefix(strings.TrimSpace(vendor), "ot=")
 		if !ok {
 			continue
 		}
 
-		for _, f := range strings.Split(fields, ";") {
+		for f := range strings.SplitSeq(fields, ";") {
 			if text, ok := strings.CutPrefix(f, "th:"); ok && len(text) <= 14 {
 				if n, err := strconv.ParseUint(text+strings.Repeat("0", 14-len(text)), 16, 64); err == nil {
 					return (1 << 56) / float64(1<<56-n)

@@ -72,7 +72,7 @@ func runConnectorOn(t *testing.T, host component.Host, change func(*Config), wor
 			t.Fatal(err)
 		}
 		next, _ := consumer.NewMetrics(func(_ context.Context, d pmetric.Metrics) error { got = append(got, formatPoints(d)); return nil })
-		c, err := NewFactory().CreateTracesToMetrics(t.Context(), connector.Settings{ID: component.NewID(component.MustNewType("spanmetrics")), TelemetrySettings: component.TelemetrySettings{Logger: zap.NewNop()}}, cfg, next)
+		c, err := NewFactory().CreateTracesToMetrics(t.Context(), connector.Settings{ID: component.NewID(component.MustNewType("spanmetrics")), Logger: zap.NewNop()}, cfg, next)
 		if err != nil {
 			t.Fatal(err)
 		}

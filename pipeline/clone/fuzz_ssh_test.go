@@ -102,7 +102,7 @@ func fetchOverSSH(ctx context.Context, t *testing.T, serve func(*net.TCPConn)) (
 		}
 	})
 	c := newCopy(t, "ssh://git@"+listener.Addr().String()+"/repo.git", "HEAD")
-	c.Source.Auth = &gitssh.Password{User: "git", HostKeyCallbackHelper: gitssh.HostKeyCallbackHelper{HostKeyCallback: ssh.FixedHostKey(hostKey.PublicKey())}}
+	c.Source.Auth = &gitssh.Password{User: "git", HostKeyCallback: ssh.FixedHostKey(hostKey.PublicKey())}
 	return c, c.Fetch(ctx)
 }
 

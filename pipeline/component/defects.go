@@ -36,7 +36,7 @@ func ListDefect(err error, argument string) []Defect {
 
 // NewDefect returns the defect of the argument at the end of path.
 func NewDefect(err error, path ...string) Defect {
-	return Defect{Mistake: Mistake{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}}
+	return Defect{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}
 }
 
 // FindDefects returns the defects of arguments. A tag selects the check of a field:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"strings"
 	"time"
@@ -171,9 +172,7 @@ func appendString(b []byte, field protowire.Number, s string) []byte {
 // where the query is URL-encoded.
 func encodeIngest(p profiles.Profile, lset telemetry.Labels) []byte {
 	query := url.Values{}
-	for name, values := range p.Ingest.Query {
-		query[name] = values
-	}
+	maps.Copy(query, p.Ingest.Query)
 	query.Set("name", ingestName(lset))
 	text := query.Encode()
 

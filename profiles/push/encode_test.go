@@ -110,7 +110,7 @@ func labelsOf(t *testing.T, r queue.Record) map[string]string {
 		t.Fatal(err)
 	}
 	_, pairs, _ := strings.Cut(strings.TrimSuffix(query.Get("name"), "}"), "{")
-	for _, pair := range strings.Split(pairs, ",") {
+	for pair := range strings.SplitSeq(pairs, ",") {
 		name, value, _ := strings.Cut(pair, "=")
 		got[name] = value
 	}

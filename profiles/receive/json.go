@@ -42,9 +42,9 @@ func (jsonCodec) Unmarshal(b []byte, message any) error {
 // the code generated from push.proto, which would add module dependencies.
 var pushDescriptor = sync.OnceValue(func() protoreflect.MessageDescriptor {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
-		Name:    proto.String("push.proto"),
-		Package: proto.String("push.v1"),
-		Syntax:  proto.String("proto3"),
+		Name:    new("push.proto"),
+		Package: new("push.v1"),
+		Syntax:  new("proto3"),
 		MessageType: []*descriptorpb.DescriptorProto{
 			describeMessage("PushRequest", repeatedField("series", "RawProfileSeries")),
 			describeMessage("RawProfileSeries",
@@ -67,7 +67,7 @@ var pushDescriptor = sync.OnceValue(func() protoreflect.MessageDescriptor {
 // describeMessage returns the descriptor of a message whose fields are numbered from 1.
 func describeMessage(name string, fields ...*descriptorpb.FieldDescriptorProto) *descriptorpb.DescriptorProto {
 	for i, f := range fields {
-		f.Number = proto.Int32(int32(i + 1))
+		f.Number = new(int32(i + 1))
 	}
 	return &descriptorpb.DescriptorProto{Name: &name, Field: fields}
 }
@@ -88,6 +88,6 @@ func stringField(name string) *descriptorpb.FieldDescriptorProto {
 func repeatedField(name, message string) *descriptorpb.FieldDescriptorProto {
 	f := singularField(name, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE)
 	f.Label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum()
-	f.TypeName = proto.String(".push.v1." + message)
+	f.TypeName = new(".push.v1." + message)
 	return f
 }

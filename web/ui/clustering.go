@@ -320,7 +320,9 @@ func nodeViews(f report.Fleet) []nodeView {
 
 	for _, s := range f.Silent {
 		v := nodeView{
-			Node:        report.Node{Name: s.Name, Addr: s.Addr, State: s.State},
+			Name:        s.Name,
+			Addr:        s.Addr,
+			State:       s.State,
 			Silent:      s.Reason,
 			Tone:        "bad",
 			Description: "no answer",
@@ -348,7 +350,7 @@ func addDeadNodes(views []nodeView, f report.Fleet) []nodeView {
 	for _, death := range f.ListDeaths() {
 		views = slices.DeleteFunc(views, func(v nodeView) bool { return v.Name == death.Node })
 		views = append(views, nodeView{
-			Node:        report.Node{Name: death.Node},
+			Name:        death.Node,
 			Silent:      "since " + human.Clock(f.At, death.At),
 			Tone:        "bad",
 			Description: "dead",

@@ -123,7 +123,7 @@ func listComponents(l pageURL, all []componentRow) componentsPage {
 // ID or message.
 func (row componentRow) matchesFilters(l pageURL) bool {
 	text := strings.ToLower(row.ID + " " + row.Message)
-	for _, word := range strings.Fields(strings.ToLower(l.Get("q"))) {
+	for word := range strings.FieldsSeq(strings.ToLower(l.Get("q"))) {
 		if !strings.Contains(text, word) {
 			return false
 		}

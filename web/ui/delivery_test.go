@@ -131,7 +131,7 @@ func TestRecentRateIgnoresOldPoints(t *testing.T) {
 func TestSamplesOfFailingSeriesAreExplained(t *testing.T) {
 	f := func(e status.Endpoint, want string) {
 		t.Helper()
-		if got := (endpointView{endpointRow: endpointRow{Endpoint: e}}).ApartWords(); !strings.HasPrefix(got, want) {
+		if got := (endpointView{Endpoint: e}).ApartWords(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q; want it to begin with %q", got, want)
 		}
 	}

@@ -26,7 +26,7 @@ func TestMoreSourcesAreListedOnRequest(t *testing.T) {
 
 // The end of a long path distinguishes it from others.
 func TestLongNamesKeepTheirEnd(t *testing.T) {
-	row := sourceRow{LogSource: report.LogSource{Source: status.Source{Name: "/var/" + strings.Repeat("é<", 200) + "/app.log"}}}
+	row := sourceRow{Name: "/var/" + strings.Repeat("é<", 200) + "/app.log"}
 	text := string(row.ShortName())
 	_, shown, _ := strings.Cut(text, ">")
 	if !strings.HasPrefix(shown, "/var/é&lt;") || !strings.HasSuffix(shown, "&lt;/app.log</span>") || strings.Count(shown, "é") > maxNameLength/2 {
@@ -41,7 +41,7 @@ func TestLongNamesKeepTheirEnd(t *testing.T) {
 func TestLossesAreSeparatedFromDrops(t *testing.T) {
 	deleted := status.Loss{Component: "loki.source.file.f", Reason: "deleted_files", Count: 5, Unit: "bytes"}
 	read := []report.LogLoss{
-		{Loss: status.Loss{Component: "loki.relabel.r", Reason: "rules", Count: 9, Wanted: true}, Nodes: []string{"m"}},
+		{Component: "loki.relabel.r", Reason: "rules", Count: 9, Wanted: true, Nodes: []string{"m"}},
 		{Loss: deleted, Nodes: []string{"m"}},
 		{Loss: deleted, Nodes: []string{"n"}},
 	}

@@ -159,7 +159,7 @@ func TestEstimatesStayBelowTheCompletePoints(t *testing.T) {
 func TestNodesAreSortedByProblemsAndName(t *testing.T) {
 	var nodes []nodeView
 	for _, name := range []string{"c", "d", "b", "a", "e"} {
-		nodes = append(nodes, nodeView{Node: report.Node{Name: name}, Tone: "good"})
+		nodes = append(nodes, nodeView{Name: name, Tone: "good"})
 	}
 	nodes[0].Self = true
 	nodes[1].Tone = "bad"

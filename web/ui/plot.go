@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/web/ui/human"
@@ -58,13 +59,14 @@ func (p plot) JSON() (string, error) {
 
 // Summary describes the latest value of each series.
 func (p plot) Summary() string {
-	text := p.Title
+	var text strings.Builder
+	text.WriteString(p.Title)
 	for _, c := range p.Curves {
 		if n := len(c.Values); n > 0 && !math.IsNaN(c.Values[n-1]) {
-			text += fmt.Sprintf("; %s now %s", c.Name, p.formatValue(c.Values[n-1]))
+			fmt.Fprintf(&text, "; %s now %s", c.Name, p.formatValue(c.Values[n-1]))
 		}
 	}
-	return text
+	return text.String()
 }
 
 // formatValue returns a value in the plot's unit.

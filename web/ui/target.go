@@ -66,7 +66,9 @@ func capitalise(text string) string {
 // describeTarget returns the page about a target of the fleet f.
 func describeTarget(d report.Detail, f report.Fleet) targetPage {
 	page := targetPage{
-		targetRow: targetRow{Placement: d.Placement, Self: d.Owner == f.Asked, Nodes: len(f.Nodes)},
+		Placement: d.Placement,
+		Self:      d.Owner == f.Asked,
+		Nodes:     len(f.Nodes),
 		Asked:     f.Asked,
 		Scrapes:   slices.Clone(d.Scrapes),
 		Came:      labelPairs(d.Discovered),

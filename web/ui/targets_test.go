@@ -125,7 +125,7 @@ func manyTargets(b testing.TB, n int, clock *time.Time) *UI {
 		list[i] = status.Target{
 			Component: "prometheus.scrape.nodes", Key: owner.TargetKey(ls), Job: "node",
 			URL: "http://" + address + "/metrics", Labels: ls, Interval: 15 * time.Second, Clustered: true, Health: status.Up,
-			Scrape: status.Scrape{Slot: now, At: now, Duration: time.Duration(i) * time.Microsecond, Bytes: 40_000, Samples: i, Kept: i},
+			Slot: now, At: now, Duration: time.Duration(i) * time.Microsecond, Bytes: 40_000, Samples: i, Kept: i,
 		}
 	}
 	reporter := report.New(report.Config{

@@ -60,14 +60,15 @@ func (u *UI) volumeModel(r *http.Request) (any, error) {
 
 // NarrowTo returns the URL of the page about the items of one row.
 func (p volumePage) NarrowTo(row volume.Row) string {
-	text := strings.TrimSuffix(row.Labels.String(), "}")
+	var text strings.Builder
+	text.WriteString(strings.TrimSuffix(row.Labels.String(), "}"))
 	matchers, _ := selector.Parse(p.Link.Get("l"))
 	for _, m := range matchers {
 		if !row.Labels.Has(m.Name) {
-			text += ", " + m.String()
+			text.WriteString(", " + m.String())
 		}
 	}
-	return p.Link.With("l", text+"}", "by", "")
+	return p.Link.With("l", text.String()+"}", "by", "")
 }
 
 // NameComponent returns the type of component that the rules for a signal belong in.

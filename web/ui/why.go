@@ -21,7 +21,7 @@ type whyPage struct {
 }
 
 func (u *UI) whyModel(r *http.Request) (any, error) {
-	p := whyPage{Query: trail.Query{Text: r.FormValue("q"), Line: r.FormValue("line")}}
+	p := whyPage{Text: r.FormValue("q"), Line: r.FormValue("line")}
 
 	switch fleet, ok := u.cfg.Fleet.(Follower); {
 	case !ok:

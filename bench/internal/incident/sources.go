@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -72,16 +73,16 @@ func (t *targets) serveMetrics(w http.ResponseWriter, r *http.Request) {
 }
 
 func (t *targets) renderPage(target int, value int64) (page []byte) {
-	var extraLabels string
+	var extraLabels strings.Builder
 	if t.cfg.Kind == InvalidLabels {
 		for n := range maxLabels {
-			extraLabels += fmt.Sprintf(`,l%d="x"`, n)
+			fmt.Fprintf(&extraLabels, `,l%d="x"`, n)
 		}
 	}
 
 	if target < failingTargets && t.hasFailingSeries() {
 		for n := range failingSeries {
-			page = fmt.Appendf(page, "failing{n=\"%d\"%s} %d\n", n, extraLabels, value)
+			page = fmt.Appendf(page, "failing{n=\"%d\"%s} %d\n", n, extraLabels.String(), value)
 		}
 	}
 

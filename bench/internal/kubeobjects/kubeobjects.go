@@ -58,10 +58,10 @@ func (l Layout) formatNamespace(n int) string { return fmt.Sprintf("team-%d", n%
 func formatHost(n int) string { return fmt.Sprintf("worker-%d.eu-west-1.internal", n) }
 
 func makeNode(n int) *core.Node {
-	return &core.Node{ObjectMeta: metav1.ObjectMeta{Name: formatHost(n), Labels: map[string]string{
+	return &core.Node{Name: formatHost(n), Labels: map[string]string{
 		core.LabelHostname: formatHost(n), core.LabelOSStable: "linux", core.LabelArchStable: "amd64",
 		core.LabelTopologyRegion: "eu-west-1", core.LabelTopologyZone: fmt.Sprintf("eu-west-1%c", 'a'+n%3),
-	}}}
+	}}
 }
 
 // MakePodMeta returns the metadata of pod n.
@@ -88,7 +88,7 @@ func (l Layout) makePod(n int) *core.Pod {
 	const image = "registry.eu-west-1.example.org/production/payments/shop/backend-application"
 	now := metav1.Now()
 	ip := fmt.Sprintf("198.%d.%d.%d", 18+(n+1)>>16, (n+1)>>8&255, (n+1)&255)
-	probe := &core.Probe{ProbeHandler: core.ProbeHandler{HTTPGet: &core.HTTPGetAction{Path: "/healthz", Port: intstr.FromString("web")}}}
+	probe := &core.Probe{HTTPGet: &core.HTTPGetAction{Path: "/healthz", Port: intstr.FromString("web")}}
 	var conditions []core.PodCondition
 	for _, c := range []core.PodConditionType{core.PodReadyToStartContainers, core.PodInitialized, core.PodReady, core.ContainersReady, core.PodScheduled} {
 		conditions = append(conditions, core.PodCondition{Type: c, Status: core.ConditionTrue, LastTransitionTime: now})
@@ -108,9 +108,10 @@ func (l Layout) makePod(n int) *core.Pod {
 				VolumeMounts:  []core.VolumeMount{{Name: "config", MountPath: "/etc/app", ReadOnly: true}},
 				LivenessProbe: probe, ReadinessProbe: probe,
 			}},
-			Volumes: []core.Volume{{Name: "config", VolumeSource: core.VolumeSource{
-				ConfigMap: &core.ConfigMapVolumeSource{LocalObjectReference: core.LocalObjectReference{Name: "shop-config"}},
-			}}},
+			Volumes: []core.Volume{{
+				Name:      "config",
+				ConfigMap: &core.ConfigMapVolumeSource{Name: "shop-config"},
+			}},
 		},
 		Status: core.PodStatus{
 			Phase: core.PodRunning, QOSClass: core.PodQOSBurstable, StartTime: &now, Conditions: conditions,

@@ -269,8 +269,7 @@ func readResponse(resp *http.Response, v any) (apiResponse, error) {
 
 // addRemedy appends a suggested remedy to err, if there is one.
 func (c *apiClient) addRemedy(err error) error {
-	var outer *url.Error
-	if errors.As(err, &outer) {
+	if outer, ok := errors.AsType[*url.Error](err); ok {
 		err = outer.Err // the caller adds the URL
 	}
 	if remedy := c.suggestRemedy(err); remedy != "" {

@@ -108,7 +108,7 @@ func FuzzResponseIsPrintedOrRejected(f *testing.F) {
 		}
 		var list eventList
 		if json.Unmarshal(text, &list) == nil {
-			e := &eventsCommand{session: &session{Config: Config{Out: io.Discard}}}
+			e := &eventsCommand{session: &session{Out: io.Discard}}
 			e.showRows(now, list.filterRecent(now, time.Hour))
 			e.showTable(now, list)
 		}

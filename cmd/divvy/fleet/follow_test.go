@@ -58,7 +58,7 @@ func TestFollowListsEachEventOnce(t *testing.T) {
 	}}
 	errs := &watchedBuffer{onWrite: func(string) {}}
 	s := &session{
-		Config: Config{Out: out, Err: errs, Getenv: func(string) string { return "" }},
+		Out: out, Err: errs, Getenv: func(string) string { return "" },
 		client: &apiClient{Addr: stub.URL, Timeout: 10 * time.Second},
 	}
 	e := &eventsCommand{session: s, follow: true, interval: time.Millisecond}

@@ -152,7 +152,7 @@ func (t *table) write(p printer) {
 
 // dropEmpty leaves out the columns without any text.
 func (t *table) dropEmpty() {
-	for i := len(t.columns) - 1; i >= 0; i-- {
+	for i := range slices.Backward(t.columns) {
 		if slices.ContainsFunc(t.rows, func(row []cell) bool { return row[i].text != "" }) {
 			continue
 		}

@@ -102,7 +102,7 @@ func (p printer) printWrapped(style textStyle, prefix, text string) {
 	width := cmp.Or(p.columns, math.MaxInt)
 
 	var lines []string
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		last := len(lines) - 1
 		if last >= 0 && indent+utf8.RuneCountInString(lines[last]+" "+word) <= width {
 			lines[last] += " " + word

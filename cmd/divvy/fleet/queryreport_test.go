@@ -10,7 +10,7 @@ import (
 )
 
 func TestLongQueryReportListsOnlyFailures(t *testing.T) {
-	checks := slices.Repeat([]plan.QueryCheck{{Change: "rule", Result: queries.Result{Verdict: queries.Safe}}}, 300)
+	checks := slices.Repeat([]plan.QueryCheck{{Change: "rule", Verdict: queries.Safe}}, 300)
 	checks[7].Verdict = queries.NotUsed
 	checks[200].Verdict = queries.Breaks
 

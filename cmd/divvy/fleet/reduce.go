@@ -69,8 +69,12 @@ func (s *session) reduceSeries(ctx context.Context, largest apiRequest, o volume
 // writeReduction prints a result as JSON. Its checks have the rules of the result, and then the other
 // proposals for the largest metrics.
 func (s *session) writeReduction(ctx context.Context, largest apiRequest, result reduce.Result, set *queries.Set) error {
-	out := checkedVolume{Files: set.Files, Checks: []proposedRule{}, Reduction: &result}
-	out.Proposals = &report.Proposals{}
+	out := checkedVolume{
+		Files:     set.Files,
+		Checks:    []proposedRule{},
+		Reduction: &result,
+		Proposals: &report.Proposals{},
+	}
 	if _, err := s.client.getJSON(ctx, largest, &out.Volume); err != nil {
 		return err
 	}

@@ -130,8 +130,7 @@ func (c criteria) showVerdict(p printer, o observation, awaited string) {
 
 // isPermanent reports whether a request failed because of the command line, and not of a restart.
 func isPermanent(err error) bool {
-	var statusErr *statusError
-	if errors.As(err, &statusErr) {
+	if statusErr, ok := errors.AsType[*statusError](err); ok {
 		isBusy := statusErr.status == http.StatusRequestTimeout || statusErr.status == http.StatusTooManyRequests
 		return statusErr.status < http.StatusInternalServerError && !isBusy
 	}

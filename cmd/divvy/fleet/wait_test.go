@@ -55,7 +55,7 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 		b.Queues = []status.Endpoint{{Component: "writer", FailingSince: now}, {Component: "other"}}
 	})
 	f("data to pass through writer", func(_ *report.Fleet, b *report.Node) {
-		b.Details = []report.NodeProblem{{Problem: report.Problem{Component: "writer"}, MayBeHandover: true}}
+		b.Details = []report.NodeProblem{{Component: "writer", MayBeHandover: true}}
 	})
 	f("data to pass through filter", func(f *report.Fleet, b *report.Node) {
 		b.FollowsChange = true
@@ -89,7 +89,7 @@ func TestGatePollsUntilItPassesOrTimesOut(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			var progress strings.Builder
-			g := &gate{session: &session{Config: Config{Err: &progress}}, wait: time.Minute}
+			g := &gate{session: &session{Err: &progress}, wait: time.Minute}
 			start := time.Now()
 
 			g.poll(t.Context(), func(context.Context) observation {

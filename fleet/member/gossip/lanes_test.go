@@ -19,7 +19,7 @@ func joinPayloads(batch []packet) string {
 func TestFullLaneDropsItsOldest(t *testing.T) {
 	ls := laneSet{maxPackets: 3, maxBytes: 100, maxBatch: 100}
 	drops := 0
-	for _, s := range strings.Fields("1 2 3 4 5") {
+	for s := range strings.FieldsSeq("1 2 3 4 5") {
 		n, start := ls.push("a", packet{buf: []byte(s)})
 		drops += n
 		if start != (s == "1") {

@@ -26,7 +26,7 @@ func ParseSearch(text string) func(labels.Labels) bool {
 
 // Mentions reports whether each word of text is part of a label's value, ignoring case.
 func Mentions(set labels.Labels, text string) bool {
-	for _, word := range strings.Fields(strings.ToLower(text)) {
+	for word := range strings.FieldsSeq(strings.ToLower(text)) {
 		found := false
 		set.Range(func(l labels.Label) { found = found || strings.Contains(strings.ToLower(l.Value), word) })
 		if !found {

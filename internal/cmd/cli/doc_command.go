@@ -146,14 +146,14 @@ func (p docPrinter) printResults(query, notice string) error {
 
 // completeTopic completes the next word of a topic. Only the names of commands have several words.
 func completeTopic(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	var typed string
+	var typed strings.Builder
 	for _, arg := range args {
-		typed += arg + " "
+		typed.WriteString(arg + " ")
 	}
 
 	var words []string
 	for _, topic := range manual.Embedded().ListTopics() {
-		rest, ok := strings.CutPrefix(topic, typed)
+		rest, ok := strings.CutPrefix(topic, typed.String())
 		if ok && !strings.Contains(rest, " ") {
 			words = append(words, rest)
 		}

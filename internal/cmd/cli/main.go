@@ -51,8 +51,7 @@ func execute(args []string, con console) int {
 	}
 
 	code := 1
-	var exit *fleet.Exit
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*fleet.Exit](err); ok {
 		code = exit.Code
 		err = exit.Err
 	} else if err == nil {

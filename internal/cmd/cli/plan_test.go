@@ -147,7 +147,7 @@ func TestPlanMeasuresAgeWhenTapped(t *testing.T) {
 		}
 
 		p, next := planEdit(t, text, "9h", "2s")
-		p.ReplaySamples(t.Context(), next, []plan.Sample{{Sample: sandbox.Sample{Lines: lines}}}, time.Second)
+		p.ReplaySamples(t.Context(), next, []plan.Sample{{Lines: lines}}, time.Second)
 		if dropped, total := p.CountDropped(plan.Lines); dropped != 2 || total != 5 {
 			t.Errorf("skew %s: %d of %d dropped; %v", skew, dropped, total, p.Uncomputed)
 		}

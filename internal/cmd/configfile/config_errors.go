@@ -66,13 +66,11 @@ var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\
 
 // ExtractDiagnostics returns the diagnostics in err, or nil.
 func ExtractDiagnostics(err error) diag.Diagnostics {
-	var all diag.Diagnostics
-	if errors.As(err, &all) {
+	if all, ok := errors.AsType[diag.Diagnostics](err); ok {
 		return all
 	}
 
-	var one diag.Diagnostic
-	if errors.As(err, &one) {
+	if one, ok := errors.AsType[diag.Diagnostic](err); ok {
 		return diag.Diagnostics{one}
 	}
 	return nil

@@ -4,6 +4,7 @@ package componenttest
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -33,9 +34,7 @@ func Evaluate(t *testing.T, body string, v any, vars map[string]any) error {
 	}
 
 	scope := map[string]any{"sink": args.Receiver{Sink: telemetry.Fanout(nil)}}
-	for name, value := range vars {
-		scope[name] = value
-	}
+	maps.Copy(scope, vars)
 	return vm.New(file).Evaluate(vm.NewScope(scope), v)
 }
 

@@ -146,14 +146,16 @@ func listRuleCounts(rules []*relabel.Config, targets int64, dropped []int64) (li
 	for i, name := range accounting.NameRules(rules) {
 		kept -= dropped[i]
 		list = append(list, accounting.Entry{
-			Step:   name,
-			Unit:   accounting.Targets,
-			Counts: accounting.Counts{Out: kept, Dropped: dropped[i]},
+			Step:    name,
+			Unit:    accounting.Targets,
+			Out:     kept,
+			Dropped: dropped[i],
 		})
 	}
 	return append(list, accounting.Entry{
-		Unit:   accounting.Targets,
-		Counts: accounting.Counts{Out: kept, Dropped: targets - kept},
+		Unit:    accounting.Targets,
+		Out:     kept,
+		Dropped: targets - kept,
 	})
 }
 

@@ -63,8 +63,8 @@ type stageBlock interface{ toStage() process.Stage }
 func (s *stage) findBlock() stageBlock {
 	for _, group := range []any{s.Parsing, s.Transform, s.Filter} {
 		v := reflect.ValueOf(group)
-		for i := range v.NumField() {
-			if f := v.Field(i); !f.IsNil() {
+		for _, f := range v.Fields() {
+			if !f.IsNil() {
 				return f.Interface().(stageBlock)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -280,11 +281,12 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
-		more := fmt.Sprintf("%q %q", e.Headers, e.HTTP.Identity())
+		var more strings.Builder
+		fmt.Fprintf(&more, "%q %q", e.Headers, e.HTTP.Identity())
 		for _, r := range e.Rules {
-			more += r.Line()
+			more.WriteString(r.Line())
 		}
-		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
+		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more.String()})
 	}
 
 	for i, name := range delivery.NameEndpoints(list) {
@@ -410,9 +412,11 @@ func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instan
 
 	env.Export(remoteWriteExports{Receiver: args.Receiver{Sink: w}})
 	return &remoteWrite{
-		Component: delivery.Component{Engine: w, ID: env.ID, Items: "samples"},
-		env:       env,
-		writer:    w,
+		Engine: w,
+		ID:     env.ID,
+		Items:  "samples",
+		env:    env,
+		writer: w,
 	}, nil
 }
 

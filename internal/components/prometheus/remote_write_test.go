@@ -145,7 +145,7 @@ func TestRemoteWriteMetricsHaveTheirNames(t *testing.T) {
 	for _, f := range families {
 		registered[f.GetName()] = true
 	}
-	for _, name := range strings.Fields(`
+	for name := range strings.FieldsSeq(`
 		storage_bytes_total storage_enqueue_retries_total storage_exemplars_dropped_total
 		storage_exemplars_failed_total storage_exemplars_in_total storage_exemplars_pending
 		storage_exemplars_retried_total storage_exemplars_total storage_max_samples_per_send

@@ -16,7 +16,7 @@ import (
 
 func encodeSecretAsProtobuf() string {
 	secret, _ := (&corev1.Secret{Data: map[string][]byte{"a": []byte("b")}}).Marshal()
-	envelope, _ := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Secret"}, Raw: secret}).Marshal()
+	envelope, _ := (&runtime.Unknown{APIVersion: "v1", Kind: "Secret", Raw: secret}).Marshal()
 	return fmt.Sprintf("k8s\x00%s", envelope)
 }
 

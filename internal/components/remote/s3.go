@@ -146,10 +146,10 @@ func newS3Poll(a s3Arguments) (*s3Poll, error) {
 // if caFile is empty.
 func newS3HTTPClient(c s3Client, caFile string) (*http.Client, error) {
 	client, err := httpauth.NewPollingClient(config.HTTPClientConfig{
-		FollowRedirects: true,
-		EnableHTTP2:     true,
-		ProxyConfig:     config.ProxyConfig{ProxyFromEnvironment: true},
-		TLSConfig:       config.TLSConfig{InsecureSkipVerify: c.DisableSSL, CAFile: caFile},
+		FollowRedirects:      true,
+		EnableHTTP2:          true,
+		ProxyFromEnvironment: true,
+		TLSConfig:            config.TLSConfig{InsecureSkipVerify: c.DisableSSL, CAFile: caFile},
 	}, "remote.s3")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)

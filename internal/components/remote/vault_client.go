@@ -52,10 +52,10 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 	}
 
 	client, err := httpauth.NewPollingClient(config.HTTPClientConfig{
-		FollowRedirects: true,
-		EnableHTTP2:     true,
-		ProxyConfig:     config.ProxyConfig{ProxyFromEnvironment: true},
-		TLSConfig:       tls,
+		FollowRedirects:      true,
+		EnableHTTP2:          true,
+		ProxyFromEnvironment: true,
+		TLSConfig:            tls,
 	}, "remote.vault", options...)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)

@@ -155,7 +155,7 @@ func NewTracker(self string, now time.Time) *Tracker {
 		reviewed:       now,
 		peers:          map[string]*peer{},
 		successors:     map[string]successorHead{},
-		deputyState:    deputyState{knowsDeputies: map[string]bool{}},
+		knowsDeputies:  map[string]bool{},
 	}
 }
 

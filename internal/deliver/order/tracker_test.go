@@ -37,7 +37,7 @@ func exchangeMessages(t *testing.T, seconds int, state func(node string, now tim
 
 func TestHealthyNodesSendOnlyTheInitialQuery(t *testing.T) {
 	sent := exchangeMessages(t, 300, func(_ string, now time.Time) Local {
-		return Local{Head: now.Add(-time.Second), Contact: Contact{Accepted: now}}
+		return Local{Head: now.Add(-time.Second), Accepted: now}
 	})
 	if len(sent) < 2 || slices.Max(sent) > 0 {
 		t.Errorf("messages were sent in the seconds %v, want only the queries and their replies", sent)
@@ -76,7 +76,7 @@ func TestNodeWithoutANameDoesNotReplyToEveryMessage(t *testing.T) {
 
 // waitingState is the state of a queue that waits for the node b, and whose probes succeed.
 func waitingState(now time.Time) Local {
-	return Local{Policy: policy, Peers: []string{"b"}, Head: at(-10), HeldBack: true, Contact: Contact{ProbeOK: now}}
+	return Local{Policy: policy, Peers: []string{"b"}, Head: at(-10), HeldBack: true, ProbeOK: now}
 }
 
 func TestPeerWithoutProgressIsBypassed(t *testing.T) {
@@ -290,7 +290,7 @@ func TestRelayNeedsOwnFailuresAfterAPeersSuccess(t *testing.T) {
 	f := func(name string, m Message, contact Contact, want ...string) {
 		t.Helper()
 		tracker := NewTracker("a", epoch)
-		l := Local{Policy: policy, Peers: []string{"b"}, Head: epoch, MayRelay: true, Contact: Contact{Failed: contact.Failed}}
+		l := Local{Policy: policy, Peers: []string{"b"}, Head: epoch, MayRelay: true, Failed: contact.Failed}
 		tracker.Update(l, epoch)
 		m.Sent = at(10)
 		tracker.Receive("b", m, at(10))
@@ -322,7 +322,7 @@ func TestAPeersProgressEndsTheBackoffOnce(t *testing.T) {
 	f := func(second, head float64, want bool) {
 		t.Helper()
 		tracker.Receive("b", Message{Head: at(head)}, at(second))
-		l := Local{Policy: policy, Head: at(-60), Contact: Contact{Failed: at(second - 1)}}
+		l := Local{Policy: policy, Head: at(-60), Failed: at(second - 1)}
 		if got := tracker.Update(l, at(second)).Retry; got != want {
 			t.Errorf("second %g: retry is %t, want %t", second, got, want)
 		}
@@ -387,7 +387,7 @@ func TestStarvedPeerIsAwaitedOnlyWhileItKeepsPace(t *testing.T) {
 
 			plan := tracker.Update(Local{
 				Policy: policy, Peers: []string{"b"}, Starved: starved, Head: at(0), HeldBack: true,
-				Latest: Response{Start: at(-1), Latency: latency}, Contact: Contact{ProbeOK: now},
+				Latest: Response{Start: at(-1), Latency: latency}, ProbeOK: now,
 			}, now)
 			if plan.Bypassed != "" {
 				bypasses = append(bypasses, second)
@@ -416,7 +416,7 @@ func TestBypassOfAStarvedPeerOutlastsItsDeath(t *testing.T) {
 	tracker := NewTracker("a", at(-5000))
 	for second := range 200 {
 		now := at(float64(second))
-		l := Local{Policy: policy, Head: at(0), HeldBack: true, Contact: Contact{ProbeOK: now}}
+		l := Local{Policy: policy, Head: at(0), HeldBack: true, ProbeOK: now}
 		if second < 30 {
 			tracker.Receive("b", Message{Head: at(-3), Oldest: at(-3), Items: 1, Active: now, Sent: now}, now)
 		}

@@ -66,7 +66,7 @@ type sharedState struct {
 // NewEndpoint returns an Endpoint that does not run yet. newProtocol may keep its argument, but
 // can only call Logger on it.
 func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
-	e := &Endpoint{sharedState: sharedState{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}}
+	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}
 	e.log = e.cfg.Log
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
 	e.settings.Store(&s)

@@ -254,14 +254,15 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 // openStream checks that a peer accepts the records of a queue, and returns a stream to it.
 func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
 	qs := h.set
-	s := &outgoingStream{successor: successor, header: header{
+	s := &outgoingStream{
+		successor:   successor,
 		Queue:       qs.qualify(qs.key),
 		Destination: qs.qualify(qs.settings.Load().Destination),
 		Tenant:      qs.qualify(h.tenant),
 		Stream:      (prefix + rand.Text())[:streamIDLength],
 		Origin:      qs.cfg.Cluster.Self,
 		Tried:       max(1, r.SentUpTo()),
-	}}
+	}
 	if r.role == guestRole {
 		s.Origin = r.label
 	}

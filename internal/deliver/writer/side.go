@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -253,7 +252,7 @@ func (s *sideQueues) removeEmptyQueues() {
 // after an error are acknowledged, so they do no harm. The caller holds s.mu.
 func (s *sideQueues) removeQueueLocked(r *queueRunner) {
 	totals := s.loadRetired().Plus(r.Status(deliver.Totals{}, time.Now()))
-	s.retired.Store(&deliver.Status{Endpoint: status.Endpoint{Retried: totals.Retried, Dropped: totals.Dropped}})
+	s.retired.Store(&deliver.Status{Retried: totals.Retried, Dropped: totals.Dropped})
 
 	others := slices.DeleteFunc(slices.Clone(s.list()), func(other *queueRunner) bool { return other == r })
 	s.queues.Store(&others)

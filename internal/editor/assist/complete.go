@@ -80,7 +80,7 @@ func (w Workspace) Complete(f *outline.File, offset int) Completion {
 }
 
 func (r *resolver) complete(f *outline.File, offset int) Completion {
-	c := Completion{Span: outline.Span{Start: offset, End: offset}}
+	c := Completion{Start: offset, End: offset}
 	if f.IsInComment(offset) {
 		return c
 	}

@@ -128,11 +128,11 @@ func formatCode(text string) string {
 }
 
 func joinParagraphs(paragraphs ...string) string {
-	var text string
+	var text strings.Builder
 	for _, p := range paragraphs {
 		if p != "" {
-			text += "\n\n" + p
+			text.WriteString("\n\n" + p)
 		}
 	}
-	return strings.TrimPrefix(text, "\n\n")
+	return strings.TrimPrefix(text.String(), "\n\n")
 }

@@ -19,8 +19,10 @@ func scanTokens(text string) (tokens, comments []Token) {
 	pos, kind, literal := s.Scan()
 
 	for kind != token.EOF {
-		t := Token{Kind: kind}
-		t.Start = min(pos.Offset(), len(text))
+		t := Token{
+			Kind:  kind,
+			Start: min(pos.Offset(), len(text)),
+		}
 		length := measureToken(kind, literal)
 
 		pos, kind, literal = s.Scan()

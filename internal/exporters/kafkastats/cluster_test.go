@@ -58,11 +58,11 @@ func startCluster(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	c := &cluster{
-		t:            t,
-		address:      listener.Addr().String(),
-		port:         int32(listener.Addr().(*net.TCPAddr).Port),
-		conns:        make(chan net.Conn, 100),
-		clusterState: clusterState{newest: 42, groups: []string{"shop"}, assigned: []byte(assignOrders)},
+		t:       t,
+		address: listener.Addr().String(),
+		port:    int32(listener.Addr().(*net.TCPAddr).Port),
+		conns:   make(chan net.Conn, 100),
+		newest:  42, groups: []string{"shop"}, assigned: []byte(assignOrders),
 	}
 	c.apply()
 

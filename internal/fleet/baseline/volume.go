@@ -202,8 +202,11 @@ func (c *comparison) listLostTargets() (list []flows.Change) {
 	for _, id := range slices.Sorted(maps.Keys(oldCounts)) {
 		if oldCounts[id] > 0 && 2*counts[id] <= oldCounts[id] {
 			list = append(list, flows.Change{
-				Subject: flows.Subject{Component: id, Role: accounting.RoleSource, Unit: accounting.Targets},
-				Shift:   flows.Shift{Before: float64(oldCounts[id]), After: float64(counts[id])},
+				Component: id,
+				Role:      accounting.RoleSource,
+				Unit:      accounting.Targets,
+				Before:    float64(oldCounts[id]),
+				After:     float64(counts[id]),
 			})
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestSelfFindsReachableAddress(t *testing.T) {
 	machine := func(name string) ([]netip.Addr, error) {
 		var list []netip.Addr
-		for _, text := range strings.Fields(map[string]string{
+		for text := range strings.FieldsSeq(map[string]string{
 			"lo":   "127.0.0.1 ::1",
 			"eth0": "fe80::1 fd00::1 10.0.0.5",
 			"eth1": "169.254.0.7 fe80::2",

@@ -109,7 +109,7 @@ func TestOldSignalIsNotServed(t *testing.T) {
 		var tc testCluster
 		tc.start(t, "d", 100*mib) // it does not serve, so it never polls
 		m, _ := tc.monitors.Load("d")
-		m.(*Monitor).storeSignal(signal{Result: Result{Needed: 4}, At: time.Now()})
+		m.(*Monitor).storeSignal(signal{Needed: 4, At: time.Now()})
 
 		tc.expect(t, 4*time.Minute, 4, "")
 		tc.expect(t, time.Minute, 0, "the last result is 5m2s old")

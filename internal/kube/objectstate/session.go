@@ -43,7 +43,7 @@ func (s *session) run(ctx context.Context) {
 	defer s.close()
 
 	if s.resources["pods"] != nil && len(s.settings.Namespaces) == 0 {
-		m := &mirror{store: store{encode: func(any) []byte { return nil }}}
+		m := &mirror{encode: func(any) []byte { return nil }}
 		m.watch, m.stop = s.watches.Reflect(watch.Key{Resource: "namespaces", MetadataOnly: true}, m, nil)
 		s.namespaces = m
 	}
@@ -154,7 +154,7 @@ func (s *session) watchLocked(shard Shard) *watchedShard {
 	encode := func(object any) []byte { return w.resource.encodeSeries(object, s.supervisor) }
 
 	for _, key := range keys {
-		m := &mirror{store: store{encode: encode, account: s.cfg.Memory}}
+		m := &mirror{encode: encode, account: s.cfg.Memory}
 		m.watch, m.stop = s.watches.ReflectBuiltin(key, w.resource.object, m)
 		w.mirrors = append(w.mirrors, m)
 	}

@@ -74,7 +74,8 @@ func (s *session) startWatch(key watch.Key, host string) *activeWatch {
 	f := &activeWatch{host: host}
 	store := forwardingStore{
 		receive:   func(c change) { s.deliver(watchUpdate{f, c}) },
-		converter: converter{host: host, marksHost: s.sharing != nil},
+		host:      host,
+		marksHost: s.sharing != nil,
 	}
 	f.Watch, f.stop = s.watches.Reflect(key, store, s.failures.Inc)
 	return f

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -35,7 +34,7 @@ func newSharingCluster(t *testing.T) *sharingCluster {
 	c := &sharingCluster{api: kubefake.Start(t), view: cell.New(owner.View{}), lists: map[string]func() []string{}}
 	c.status = map[string]*cell.Cell[hostshare.Status]{}
 	for i := range sharedHosts {
-		c.api.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("h", i)}})
+		c.api.Set("nodes", &corev1.Node{Name: fmt.Sprint("h", i)})
 		c.setPod(fmt.Sprint("p", i), i)
 	}
 	return c
@@ -43,9 +42,9 @@ func newSharingCluster(t *testing.T) *sharingCluster {
 
 func (c *sharingCluster) setPod(name string, host int) {
 	c.api.Set("pods", &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name},
-		Spec:       corev1.PodSpec{NodeName: fmt.Sprint("h", host), Containers: []corev1.Container{{Name: "app"}}},
-		Status:     corev1.PodStatus{PodIP: "10.0.0.1"},
+		Namespace: "a", Name: name,
+		Spec:   corev1.PodSpec{NodeName: fmt.Sprint("h", host), Containers: []corev1.Container{{Name: "app"}}},
+		Status: corev1.PodStatus{PodIP: "10.0.0.1"},
 	})
 }
 
@@ -105,7 +104,7 @@ func TestEachPodIsListedByOwnerAndSuccessor(t *testing.T) {
 	}
 
 	c.setPod("new", sharedHosts)
-	c.api.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("h", sharedHosts)}})
+	c.api.Set("nodes", &corev1.Node{Name: fmt.Sprint("h", sharedHosts)})
 	c.api.Delete("nodes", "", "h0") // its pod stays
 	c.api.Delete("pods", "a", "p1")
 	c.setPod("p1", 2) // a StatefulSet reuses the name on another host

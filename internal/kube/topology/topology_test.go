@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -28,7 +27,7 @@ func (n *fakeNode) SetLocation(string, string) bool { return !n.hasJoined.Load()
 func (n *fakeNode) SetTopology(t owner.Topology)    { n.topology.Set(t) }
 
 func setZone(api *kubefake.Server, host, zone string) {
-	api.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{zoneLabel: zone}}})
+	api.Set("nodes", &corev1.Node{Name: host, Labels: map[string]string{zoneLabel: zone}})
 }
 
 func await(t *testing.T, condition func() bool) {

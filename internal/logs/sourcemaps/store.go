@@ -172,7 +172,7 @@ func (s *Store) loadEntry(ctx context.Context, script, release string) (e *cache
 		s.cfg.Ledger.Add(accounting.Entry{
 			Step:    "source maps",
 			Unit:    accounting.Items,
-			Counts:  accounting.Counts{Errors: 1},
+			Errors:  1,
 			Failure: accounting.Failure{Error: err.Error(), Example: trimQuery(script)},
 		})
 	}

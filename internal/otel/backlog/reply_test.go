@@ -41,10 +41,10 @@ func TestRolledBackMetricsAreDividedByTarget(t *testing.T) {
 			r.ScopeMetrics().AppendEmpty().Metrics().AppendEmpty().SetEmptyGauge().DataPoints().AppendEmpty()
 		}
 		body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(metrics)
-		rec := record.Entry{Request: wire.Request{Signal: wire.Metrics, Items: len(instances), Body: body}}.Encode(queue.Record{})
+		rec := record.Entry{Signal: wire.Metrics, Items: len(instances), Body: body}.Encode(queue.Record{})
 
 		q := &signalQueue{signal: wire.Metrics}
-		rejection := Reply{Answer: deliver.Answer{Outcome: deliver.Rejected}, Stored: StoredNothing}
+		rejection := Reply{Outcome: deliver.Rejected, Stored: StoredNothing}
 		if got := q.handleFailure([]queue.Record{rec}, rejection).Outcome; got != want {
 			t.Errorf("%v: got %s, want %s", instances, got, want)
 		}

@@ -90,7 +90,7 @@ func NewSet(cfg Config, settings Settings) *Set {
 	}
 	cfg.Quota = cmp.Or(cfg.Quota, writer.NewQuota())
 
-	s := &Set{sharedState: sharedState{cfg: cfg}}
+	s := &Set{cfg: cfg}
 	s.settings.Store(&settings)
 	s.primary = newSignalQueue(&s.sharedState, metricsDir)
 	s.queues = map[string]*signalQueue{metricsDir: s.primary}

@@ -128,7 +128,7 @@ func (o OutputCounter) Observe(ctx context.Context, data any) Amount {
 // err.
 func (o OutputCounter) CountResult(out Amount, err error) error {
 	n := int64(out.Items)
-	e := accounting.Entry{Unit: out.unit, Counts: accounting.Counts{Out: n}}
+	e := accounting.Entry{Unit: out.unit, Out: n}
 	if err != nil {
 		e.Counts = accounting.Counts{Failed: n, Returned: n}
 		e.Failure = accounting.Failure{Error: err.Error()}

@@ -82,7 +82,7 @@ func (r faultRecorder) Write(e zapcore.Entry, fields []zapcore.Field) error {
 		r.ledger.Add(accounting.Entry{
 			Step:    r.subject,
 			Unit:    accounting.Items,
-			Counts:  accounting.Counts{Errors: 1},
+			Errors:  1,
 			Failure: accounting.Failure{Error: "cannot process the entry", Content: cause}, // it may quote the line
 		})
 	}

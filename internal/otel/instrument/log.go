@@ -103,7 +103,7 @@ func (c statementCounter) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapc
 }
 
 func (c statementCounter) Write(_ zapcore.Entry, fields []zapcore.Field) error {
-	e := accounting.Entry{Unit: accounting.Items, Counts: accounting.Counts{Errors: 1}}
+	e := accounting.Entry{Unit: accounting.Items, Errors: 1}
 	for _, f := range fields {
 		switch f.Key {
 		case "statement", "condition":

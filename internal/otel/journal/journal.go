@@ -76,7 +76,7 @@ func (q *Queue) Append(ctx context.Context, d ptrace.Traces, hold time.Duration)
 
 	now := time.Now().UnixMilli()
 	head := queue.Record{MinTime: now, MaxTime: now + hold.Milliseconds()}
-	e := record.Entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
+	e := record.Entry{Signal: wire.Traces, Items: d.SpanCount(), Body: body}
 
 	write := q.records.Append
 	if retrying.HasSender(ctx) {

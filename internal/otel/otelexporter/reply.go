@@ -61,7 +61,7 @@ func newNetworkReply(err error) otel.Reply {
 }
 
 func newReply(outcome deliver.Outcome, code string, err error) otel.Reply {
-	return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}}
+	return otel.Reply{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}
 }
 
 // withAttemptTimeout returns a context with the timeout of one attempt. A zero timeout means a

@@ -26,12 +26,10 @@ func TestHostMetricsAreCreatedWhileOthersStart(t *testing.T) {
 	}
 
 	settings := receiver.Settings{
-		ID: component.NewID(factory.Type()),
-		TelemetrySettings: component.TelemetrySettings{
-			Logger:         zap.NewNop(),
-			MeterProvider:  metricnoop.NewMeterProvider(),
-			TracerProvider: tracenoop.NewTracerProvider(),
-		},
+		ID:             component.NewID(factory.Type()),
+		Logger:         zap.NewNop(),
+		MeterProvider:  metricnoop.NewMeterProvider(),
+		TracerProvider: tracenoop.NewTracerProvider(),
 	}
 	discard, err := consumer.NewMetrics(func(context.Context, pmetric.Metrics) error { return nil })
 	if err != nil {

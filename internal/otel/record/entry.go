@@ -33,11 +33,11 @@ const lowerCase = 'a' - 'A'
 
 // Decode decodes a record. The entry shares its payload.
 func Decode(rec queue.Record) (Entry, error) {
-	e := Entry{Request: wire.Request{
+	e := Entry{
 		Signal: wire.Signal(rec.Kind | lowerCase),
 		Items:  int(rec.Items),
 		Body:   rec.Payload,
-	}}
+	}
 	if !slices.Contains(wire.Signals[:], e.Signal) {
 		return e, fmt.Errorf("read a record: unknown kind %d", rec.Kind)
 	}

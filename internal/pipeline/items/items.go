@@ -101,7 +101,7 @@ func (c Config) newItem(value any) Item {
 	}
 
 	return Item{
-		Owner:       Owner{Key: hashValue(public)[:shortHashLength]},
+		Key:         hashValue(public)[:shortHashLength],
 		LacksField:  c.Field != "" && field == nil,
 		IsAmbiguous: isSecret,
 		stem:        "foreach_" + stem,

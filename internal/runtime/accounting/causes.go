@@ -13,8 +13,12 @@ func (a *account) recordCause(f Failure, n int64) {
 		return
 	}
 
-	c := condition.Cause{Subject: f.Subject, Count: n, Latest: time.Now().Round(0)}
-	c.Failure = condition.Failure{Status: f.Status, Detail: truncateText(f.Error), Example: truncateText(f.Example)}
+	c := condition.Cause{
+		Subject: f.Subject,
+		Count:   n,
+		Latest:  time.Now().Round(0),
+		Failure: condition.Failure{Status: f.Status, Detail: truncateText(f.Error), Example: truncateText(f.Example)},
+	}
 
 	// A parser has another error for each broken input, so a status is the better reason.
 	if f.Status == 0 {

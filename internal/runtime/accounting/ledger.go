@@ -177,24 +177,24 @@ func (l *Ledger) AddForwarded(unit Unit, n int, err error) {
 		l.AddReturned(unit, n, err)
 		return
 	}
-	l.Add(Entry{Unit: unit, Counts: Counts{Out: int64(n)}})
+	l.Add(Entry{Unit: unit, Out: int64(n)})
 }
 
 // AddReturned counts n items that go back to the caller with err.
 func (l *Ledger) AddReturned(unit Unit, n int, err error) {
-	l.Add(Entry{Unit: unit, Counts: Counts{Failed: int64(n), Returned: int64(n)}, Failure: Failure{Error: err.Error()}})
+	l.Add(Entry{Unit: unit, Failed: int64(n), Returned: int64(n), Failure: Failure{Error: err.Error()}})
 }
 
 // AddFailed counts n items that have failed in this component.
 func (l *Ledger) AddFailed(unit Unit, n int, f Failure) {
 	if n > 0 {
-		l.Add(Entry{Unit: unit, Counts: Counts{Failed: int64(n)}, Failure: f})
+		l.Add(Entry{Unit: unit, Failed: int64(n), Failure: f})
 	}
 }
 
 // AddDropped counts n items that were dropped on purpose.
 func (l *Ledger) AddDropped(unit Unit, n int) {
-	l.Add(Entry{Unit: unit, Counts: Counts{Dropped: int64(n)}})
+	l.Add(Entry{Unit: unit, Dropped: int64(n)})
 }
 
 // SetCopies replaces the counts that the component keeps elsewhere, for example in its queues. An

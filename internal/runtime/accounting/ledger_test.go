@@ -73,14 +73,14 @@ func TestFindingsAreReportedAndExpire(t *testing.T) {
 			}
 		})
 	}
-	f("", Entry{Unit: Lines, Counts: Counts{Dropped: 100}})
-	f("fails 1/100 spans", Entry{Unit: Spans, Counts: Counts{Out: 99, Failed: 1}})
-	f("", Entry{Unit: Lines, Counts: Counts{Out: 99, Failed: 9, Returned: 9}})
-	f("returns 9/9 lines", Entry{Unit: Lines, Counts: Counts{Failed: 9, Returned: 9}})
-	f("fails 2/2 requests", Entry{Unit: Requests, Counts: Counts{Failed: 2}})
-	f("fails 8/8 spans", Entry{Unit: Requests, Counts: Counts{Failed: 2}}, Entry{Unit: Spans, Counts: Counts{Failed: 8}})
-	f("", Entry{Step: "json", Unit: Lines, Counts: Counts{Out: 100, Errors: 10}})
-	f("has-errors 9/9 lines json", Entry{Step: "json", Unit: Lines, Counts: Counts{Out: 9, Errors: 9}}, Entry{Step: "time", Unit: Lines, Counts: Counts{Out: 9, Errors: 9}})
+	f("", Entry{Unit: Lines, Dropped: 100})
+	f("fails 1/100 spans", Entry{Unit: Spans, Out: 99, Failed: 1})
+	f("", Entry{Unit: Lines, Out: 99, Failed: 9, Returned: 9})
+	f("returns 9/9 lines", Entry{Unit: Lines, Failed: 9, Returned: 9})
+	f("fails 2/2 requests", Entry{Unit: Requests, Failed: 2})
+	f("fails 8/8 spans", Entry{Unit: Requests, Failed: 2}, Entry{Unit: Spans, Failed: 8})
+	f("", Entry{Step: "json", Unit: Lines, Out: 100, Errors: 10})
+	f("has-errors 9/9 lines json", Entry{Step: "json", Unit: Lines, Out: 9, Errors: 9}, Entry{Step: "time", Unit: Lines, Out: 9, Errors: 9})
 }
 
 func TestJumpOfDropsAfterReloadIsFound(t *testing.T) {
@@ -149,7 +149,7 @@ func TestKeptShareCountsQueuedSamplesButNotStaleMarkers(t *testing.T) {
 	l := NewLedger()
 	l.AddForwarded(Samples, 100, nil)
 	l.NoteReload(time.Now())
-	l.Add(Entry{Unit: Samples, Counts: Counts{Dropped: 95, Held: 100}})
+	l.Add(Entry{Unit: Samples, Dropped: 95, Held: 100})
 	if got := l.Diagnose("a", time.Now()); len(got) > 0 {
 		t.Errorf("during an outage: %+v", got)
 	}

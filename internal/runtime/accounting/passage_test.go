@@ -41,9 +41,9 @@ func TestDeadEndNeedsAnIdleWriterOfItsSignal(t *testing.T) {
 			t.Errorf("%v is still reported", got)
 		}
 	}
-	drop := func(u Unit) Entry { return Entry{Unit: u, Counts: Counts{Dropped: 9}} }
-	pass := Entry{Unit: Lines, Counts: Counts{Out: 1}}
-	merge := Entry{Unit: Samples, Counts: Counts{Out: 1, Merged: 1}}
+	drop := func(u Unit) Entry { return Entry{Unit: u, Dropped: 9} }
+	pass := Entry{Unit: Lines, Out: 1}
+	merge := Entry{Unit: Samples, Out: 1, Merged: 1}
 
 	f("is-dead-end 9/0 lines", entries{"loki.process.p": drop(Lines), "loki.write.w": {}})
 	f("is-dead-end 1/0 lines", entries{"loki.process.unconnected": pass, "module/loki.write.w": {}})
@@ -61,7 +61,7 @@ func TestDeadEndNeedsAnIdleWriterOfItsSignal(t *testing.T) {
 func TestLossKeepsItsStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLedger()
-		l.Add(Entry{Unit: Lines, Counts: Counts{Errors: 1}})
+		l.Add(Entry{Unit: Lines, Errors: 1})
 		time.Sleep(7 * time.Second)
 
 		start := time.Now()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,8 +16,8 @@ import (
 
 // wrapInFields puts content into nested fields, the outermost first.
 func wrapInFields(content []byte, path ...protowire.Number) []byte {
-	for i := len(path) - 1; i >= 0; i-- {
-		content = protowire.AppendBytes(protowire.AppendTag(nil, path[i], protowire.BytesType), content)
+	for _, p := range slices.Backward(path) {
+		content = protowire.AppendBytes(protowire.AppendTag(nil, p, protowire.BytesType), content)
 	}
 	return content
 }

@@ -64,7 +64,9 @@ type rawScan struct {
 
 func newRawScan(s Snapshot, matchers selector.Selector) *rawScan {
 	return &rawScan{
-		seriesScan:    seriesScan{Snapshot: s, matchers: matchers, labels: make([]scannedLabel, s.Labels)},
+		Snapshot:      s,
+		matchers:      matchers,
+		labels:        make([]scannedLabel, s.Labels),
 		hashes:        make([]uint64, s.Labels),
 		isName:        make([]bool, s.Labels),
 		isExcluded:    make([]bool, s.Labels),

@@ -18,11 +18,11 @@ func (s *Server) Config() *rest.Config { return s.ConfigOf(adminToken) }
 // ConfigOf returns a client configuration that authenticates with token.
 func (s *Server) ConfigOf(token string) *rest.Config {
 	return &rest.Config{
-		Host:            s.URL(),
-		BearerToken:     token,
-		TLSClientConfig: rest.TLSClientConfig{CAFile: s.caFile()},
-		QPS:             -1,
-		WarningHandler:  rest.NoWarnings{},
+		Host:           s.URL(),
+		BearerToken:    token,
+		CAFile:         s.caFile(),
+		QPS:            -1,
+		WarningHandler: rest.NoWarnings{},
 	}
 }
 

@@ -127,7 +127,7 @@ func (s *Server) InstallMonitors() {
 	if err := crd.PrintAll(&text); err != nil {
 		s.t.Fatal(err)
 	}
-	for _, doc := range strings.Split(text.String(), "\n---\n") {
+	for doc := range strings.SplitSeq(text.String(), "\n---\n") {
 		for _, name := range operatorResources {
 			if strings.Contains(doc, "\n  name: "+name+".monitoring.coreos.com\n") {
 				s.Apply(doc)

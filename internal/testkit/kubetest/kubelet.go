@@ -42,7 +42,7 @@ func (s *Server) StartKubelet(node string) *Kubelet {
 		return port > 0
 	})
 	nodes := s.client.CoreV1().Nodes()
-	n, err := nodes.Create(s.t.Context(), &core.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, metav1.CreateOptions{})
+	n, err := nodes.Create(s.t.Context(), &core.Node{Name: node}, metav1.CreateOptions{})
 	if err == nil {
 		n.Status.Addresses = []core.NodeAddress{{Type: core.NodeInternalIP, Address: "127.0.0.1"}}
 		n.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(port)
@@ -112,9 +112,7 @@ func (w *Writer) Debug(name string) *Writer {
 	pod, err := pods.Get(w.k.t.Context(), w.pod.Name, metav1.GetOptions{})
 	if err == nil {
 		pod.Spec.EphemeralContainers = append(pod.Spec.EphemeralContainers, core.EphemeralContainer{
-			EphemeralContainerCommon: core.EphemeralContainerCommon{
-				Name: name, Image: "example.org/tools:1", ImagePullPolicy: core.PullIfNotPresent, TerminationMessagePolicy: core.TerminationMessageReadFile,
-			},
+			Name: name, Image: "example.org/tools:1", ImagePullPolicy: core.PullIfNotPresent, TerminationMessagePolicy: core.TerminationMessageReadFile,
 		})
 		pod, err = pods.UpdateEphemeralContainers(w.k.t.Context(), w.pod.Name, pod, metav1.UpdateOptions{})
 	}

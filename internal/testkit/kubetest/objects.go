@@ -92,8 +92,8 @@ func (p Pod) buildObject() *core.Pod {
 	}
 	grace := int64(0) // no kubelet would complete a graceful deletion
 	return &core.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, Labels: p.Labels, Annotations: p.Annotations},
-		Spec:       core.PodSpec{NodeName: node, Containers: []core.Container{c}, TerminationGracePeriodSeconds: &grace},
+		Namespace: p.Namespace, Name: p.Name, Labels: p.Labels, Annotations: p.Annotations,
+		Spec: core.PodSpec{NodeName: node, Containers: []core.Container{c}, TerminationGracePeriodSeconds: &grace},
 	}
 }
 
@@ -128,12 +128,10 @@ func (s *Server) DeletePod(namespace, name string) {
 // the pods and their ports.
 func (s *Server) SetService(namespace, name string, labels map[string]string, pods ...Pod) {
 	s.t.Helper()
-	service := &core.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}}
+	service := &core.Service{Namespace: namespace, Name: name, Labels: labels}
 	slice := &discovery.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: name,
-			Labels: map[string]string{discovery.LabelServiceName: name},
-		},
+		Namespace: namespace, Name: name,
+		Labels:      map[string]string{discovery.LabelServiceName: name},
 		AddressType: discovery.AddressTypeIPv4,
 	}
 	for _, port := range slices.Sorted(maps.Keys(pods[0].Ports)) {
@@ -161,7 +159,7 @@ func (s *Server) SetService(namespace, name string, labels map[string]string, po
 func (s *Server) SetSecret(namespace, name string, entries map[string]string) {
 	s.t.Helper()
 	secrets := s.client.CoreV1().Secrets(namespace)
-	secret := &core.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, StringData: entries}
+	secret := &core.Secret{Namespace: namespace, Name: name, StringData: entries}
 	_, err := secrets.Create(s.t.Context(), secret, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		_, err = secrets.Update(s.t.Context(), secret, metav1.UpdateOptions{})
@@ -174,7 +172,7 @@ func (s *Server) SetSecret(namespace, name string, entries map[string]string) {
 // AddNamespace creates a namespace.
 func (s *Server) AddNamespace(name string, labels map[string]string) {
 	s.t.Helper()
-	ns := &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+	ns := &core.Namespace{Name: name, Labels: labels}
 	if _, err := s.client.CoreV1().Namespaces().Create(s.t.Context(), ns, metav1.CreateOptions{}); err != nil {
 		s.t.Fatal(err)
 	}

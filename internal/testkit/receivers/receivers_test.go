@@ -29,7 +29,7 @@ func parsePoint(text string) receivers.Point {
 
 // parsePoints parses comma-separated points.
 func parsePoints(text string) (list []receivers.Point) {
-	for _, t := range strings.Split(text, ",") {
+	for t := range strings.SplitSeq(text, ",") {
 		list = append(list, parsePoint(t))
 	}
 	return list

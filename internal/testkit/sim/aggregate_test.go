@@ -57,11 +57,9 @@ func newAggregation(seed uint64, standAside bool) *aggregation {
 		handovers:   map[string][]byte{},
 		oldHosts:    map[string]bool{},
 		series:      map[string]int{},
-		twin: twin{
-			descriptors: map[wire.GroupID]string{},
-			raw:         map[wire.GroupID]map[uint64][]timedValue{},
-			outputs:     map[outputID][]timedValue{},
-		},
+		descriptors: map[wire.GroupID]string{},
+		raw:         map[wire.GroupID]map[uint64][]timedValue{},
+		outputs:     map[outputID][]timedValue{},
 	}
 	a.pollProcesses()
 	a.Run(2*aggregateInterval + aggregateDelay)

@@ -168,7 +168,7 @@ func (r *historyRun) stopNode(s Step, n *Node) {
 // partitionNetwork applies a Cut or Mute step, which may affect any node.
 func (r *historyRun) partitionNetwork(s Step) {
 	some := map[string]bool{}
-	for _, host := range strings.Split(s.Node, ",") {
+	for host := range strings.SplitSeq(s.Node, ",") {
 		some[host] = true
 	}
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -44,11 +45,12 @@ func (w *World) FindUnexplainedSlot(from, to time.Duration) string {
 // describeSlot lists the nodes that served a slot of a key, with their delays.
 func (w *World) describeSlot(key int, slot time.Time) string {
 	got := w.findSlotRecord(key, slot)
-	text := fmt.Sprintf("slot %s of key %d was served %d times", slot.Sub(w.start), key, got.count)
+	var text strings.Builder
+	fmt.Fprintf(&text, "slot %s of key %d was served %d times", slot.Sub(w.start), key, got.count)
 	for i, n := range got.by[:got.countDetailed()] {
-		text += fmt.Sprintf(", by %s after %s", n.Name, got.at[i].Sub(slot).Round(time.Millisecond))
+		fmt.Fprintf(&text, ", by %s after %s", n.Name, got.at[i].Sub(slot).Round(time.Millisecond))
 	}
-	return text
+	return text.String()
 }
 
 func (w *World) isDuplicateAllowed(s time.Time, got *slotRecord) bool {

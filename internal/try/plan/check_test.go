@@ -202,8 +202,8 @@ func TestLostTargetMayChangeAggregates(t *testing.T) {
 	scrape := Component{ID: "in", Kind: "prometheus.scrape", ForwardTo: []string{"out"}, Targets: []labels.Labels{target}}
 	output := labels.FromStrings("__name__", "a_total", "job", "j", "instance", "aggregated-k3x9f2")
 	running := State{
-		Model:  Model{Components: []Component{scrape, {ID: "out"}}},
-		Series: []volume.Sample{{Component: "out", Total: 1, Series: []labels.Labels{output}}},
+		Components: []Component{scrape, {ID: "out"}},
+		Series:     []volume.Sample{{Component: "out", Total: 1, Series: []labels.Labels{output}}},
 	}
 
 	const want = "false; lost targets: unknown"

@@ -96,10 +96,9 @@ func TestArgumentsOfAnUnknownModuleAreNotComputed(t *testing.T) {
 	newText := func(level string) configdiff.Block {
 		return configdiff.Parse(map[string][]byte{"a.alloy": fmt.Appendf(nil, `lib.logs "a" { drop = %q }`, level)})
 	}
-	running := State{Model: Model{
+	running := State{
 		Text:       newText("debug"),
-		Components: []Component{{ID: "lib.logs.a/loki.write.out", Kind: "loki.write"}},
-	}}
+		Components: []Component{{ID: "lib.logs.a/loki.write.out", Kind: "loki.write"}}}
 
 	for level, want := range map[string]bool{"debug": true, "info": false} {
 		p := Compare(running, Model{Text: newText(level)})

@@ -3,8 +3,6 @@ package queries
 import (
 	"testing"
 	"time"
-
-	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 )
 
 func TestVerdictsCoverTimingAndMissingDashboards(t *testing.T) {
@@ -24,7 +22,7 @@ func TestVerdictsCoverTimingAndMissingDashboards(t *testing.T) {
 	f(slower, withSource+"[{type: prometheus, jsonData: {timeInterval: 1m}}, {type: loki}]", Safe)
 	f(RaiseInterval(Matching(ofG), 10*time.Minute), "expr: g", Breaks)
 
-	maximum := Aggregate(Aggregation{Rule: aggregation.Rule{Match: ofG, Without: []string{"pod"}, Function: "max"}})
+	maximum := Aggregate(Aggregation{Match: ofG, Without: []string{"pod"}, Function: "max"})
 	f(maximum, "expr: time() - max(g) > 60", Unknown)
 	f(maximum, "expr: max(g) > 0 and on() time() - other > 60", Unknown)
 	f(maximum, "expr: max(g) > 0 and on() hour() > 8", Safe)

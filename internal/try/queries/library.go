@@ -105,9 +105,12 @@ func (f *File) removeUsedModels(uses map[string][]libraryUse) {
 }
 
 func (f *File) addLinkedModel(m *libraryModel, u libraryUse) {
-	at := position{dashboard: u.at.dashboard, isLinked: true}
-	at.entry = joinPlaces(m.part.entry, "used in "+joinPlaces(u.path, u.at.entry))
-	at.timeRange = u.at.timeRange
+	at := position{
+		dashboard: u.at.dashboard,
+		isLinked:  true,
+		entry:     joinPlaces(m.part.entry, "used in "+joinPlaces(u.path, u.at.entry)),
+		timeRange: u.at.timeRange,
+	}
 	at.dashboard.plugins = f.plugins
 
 	w := walker{file: f, part: m.part}

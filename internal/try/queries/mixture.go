@@ -145,7 +145,7 @@ func (f *mixtureFinder) listSignals(node parser.Node) (signals []signal) {
 		all = f.listSelected(s)
 	}
 	if readsClock(node) {
-		all = append(all, signal{lag: lag{isClock: true}})
+		all = append(all, signal{isClock: true})
 	}
 	for _, operand := range f.listOperands(node) {
 		all = append(all, f.listPassed(node, operand)...)

@@ -39,7 +39,9 @@ func (m *metric) newEffect(r Rule) queries.Effect {
 	}
 
 	return queries.Aggregate(queries.Aggregation{
-		Rule:            aggregation.Rule{Match: match, Without: r.Without, Function: r.Function},
+		Match:           match,
+		Without:         r.Without,
+		Function:        r.Function,
 		Interval:        r.Interval,
 		ScrapeIntervals: m.scrapes,
 		IsGenerated:     true,

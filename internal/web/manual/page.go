@@ -39,7 +39,7 @@ const blockSeparator = " > "
 // parsePage divides a page into sections, and gives each heading its anchor as an ID.
 func parsePage(name string, source []byte) Page {
 	p := Page{Name: name, source: source, root: parseMarkdown(source)}
-	p.Sections = []Section{{Location: Location{Page: name}, Title: name, Heading: name}}
+	p.Sections = []Section{{Page: name, Title: name, Heading: name}}
 	offsets := []int{0} // of each section in source
 	anchors := map[string]int{}
 

@@ -8,7 +8,7 @@ import (
 
 // renderSample renders Markdown as a part of the page "guide" of the sample manual.
 func renderSample(markdown string, t Terminal) string {
-	section := Section{Location: Location{Page: "guide"}, Markdown: strings.ReplaceAll(markdown, "´", "`")}
+	section := Section{Page: "guide", Markdown: strings.ReplaceAll(markdown, "´", "`")}
 	return strings.TrimSuffix(newSampleManual().RenderText(section, t), "\n")
 }
 

@@ -101,7 +101,8 @@ func wrapLines(list, text, input string) string {
 		signal, context = "metric", "datapoint"
 	}
 
-	block := fmt.Sprintf("%s_%s { %[2]s = [", signal, list)
+	var block strings.Builder
+	fmt.Fprintf(&block, "%s_%s { %[2]s = [", signal, list)
 	contextLine := fmt.Sprintf("context = %q", context)
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(strings.TrimSpace(line), ",")
@@ -112,10 +113,10 @@ func wrapLines(list, text, input string) string {
 			contextLine = ""
 		}
 		if line != "" {
-			block += fmt.Sprintf("%q,\n", line)
+			fmt.Fprintf(&block, "%q,\n", line)
 		}
 	}
-	return block + "]\n" + contextLine + "}"
+	return block.String() + "]\n" + contextLine + "}"
 }
 
 func isWiring(statement ast.Stmt) bool {

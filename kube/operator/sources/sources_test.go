@@ -182,7 +182,7 @@ func TestEveryRoleSyncsAllItsObjects(t *testing.T) {
 	for _, name := range []string{"x", "y", "z"} {
 		s.Set("pods", &corev1.Pod{ObjectMeta: meta(name), Status: corev1.PodStatus{PodIP: "10.0.0.1"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c"}}}})
 		s.Set("services", &corev1.Service{ObjectMeta: meta(name), Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}})
-		s.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.0.2"}}}})
+		s.Set("nodes", &corev1.Node{Name: name, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.0.2"}}}})
 	}
 	p := openPool(t, s)
 	f := func(role kubernetes.Role, groups int) {

@@ -70,7 +70,7 @@ func (s secretClient) Get(_ context.Context, name string, _ metav1.GetOptions) (
 	if err != nil {
 		return nil, err
 	}
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}, Data: c.Bytes}, nil
+	return &corev1.Secret{Namespace: s.namespace, Name: name, Data: c.Bytes}, nil
 }
 
 // configMapsGetter implements client-go's ConfigMapsGetter on a refStore.
@@ -94,5 +94,5 @@ func (mc configMapClient) Get(_ context.Context, name string, _ metav1.GetOption
 	if err != nil {
 		return nil, err
 	}
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: mc.namespace, Name: name}, Data: c.Text}, nil
+	return &corev1.ConfigMap{Namespace: mc.namespace, Name: name, Data: c.Text}, nil
 }

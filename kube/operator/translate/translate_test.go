@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"math/big"
 	"regexp"
 	"slices"
@@ -129,9 +130,7 @@ func newObject(t *testing.T, kind, fields string) runtime.Object {
 			t.Fatalf("%s: %v", text, err)
 		}
 	}
-	for k, v := range more {
-		spec[k] = v
-	}
+	maps.Copy(spec, more)
 	u := map[string]any{"metadata": map[string]any{"name": "o", "namespace": "shop"}, "spec": spec}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u, out, true); err != nil {
 		t.Fatalf("%s: %v", fields, err)
@@ -198,9 +197,9 @@ func diffLines(before, after string) string {
 	for i := range common {
 		common[i] = make([]int, len(b)+1)
 	}
-	for i := len(a) - 1; i >= 0; i-- {
+	for i, v := range slices.Backward(a) {
 		for j := len(b) - 1; j >= 0; j-- {
-			if a[i] == b[j] {
+			if v == b[j] {
 				common[i][j] = common[i+1][j+1] + 1
 			} else {
 				common[i][j] = max(common[i+1][j], common[i][j+1])

@@ -24,7 +24,6 @@ import (
 	promscrape "github.com/prometheus/prometheus/scrape"
 	"github.com/prometheus/prometheus/storage"
 	"google.golang.org/protobuf/encoding/protodelim"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/metrics/scrape"
@@ -145,7 +144,7 @@ func benchPages(b *testing.B) map[string][]response {
 		var out bytes.Buffer
 		for i := range 1000 {
 			for _, f := range []*dto.MetricFamily{newCounter(fmt.Sprintf("c%d_total", i), float64(k)), newNativeHistogram(fmt.Sprintf("h%d", i), 20+k, 3, false)} {
-				f.Metric[0].Label = append(f.Metric[0].Label, &dto.LabelPair{Name: proto.String("route"), Value: proto.String("/api/v1/items/{id}")})
+				f.Metric[0].Label = append(f.Metric[0].Label, &dto.LabelPair{Name: new("route"), Value: new("/api/v1/items/{id}")})
 				if _, err := protodelim.MarshalTo(&out, f); err != nil {
 					b.Fatal(err)
 				}

@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/metrics/scrape"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -89,8 +88,8 @@ func ourConfig() scrape.Config {
 		Protocols: []scrape.Protocol{
 			scrape.OpenMetrics100, scrape.OpenMetrics001, scrape.PrometheusText100, scrape.PrometheusText004,
 		},
-		EscapingScheme: model.NoEscaping,
-		Rules:          walk.Rules{ValidationScheme: model.UTF8Validation, HonorTimestamps: true},
-		Self:           "me", View: cell.New(owner.Alone("me")),
+		EscapingScheme:   model.NoEscaping,
+		ValidationScheme: model.UTF8Validation, HonorTimestamps: true,
+		Self: "me", View: cell.New(owner.Alone("me")),
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"sync"
 	"testing"
@@ -173,9 +174,7 @@ func (a *appender) UpdateMetadata(ref storage.SeriesRef, lset labels.Labels, md 
 
 func (a *appender) Commit() error {
 	a.mu.Lock()
-	for ref, t := range a.pending {
-		a.lastT[ref] = t
-	}
+	maps.Copy(a.lastT, a.pending)
 	a.mu.Unlock()
 	a.recorder.add(a.batch)
 	return nil

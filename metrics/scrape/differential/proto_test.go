@@ -26,18 +26,18 @@ func protobufPage(t *testing.T, families ...*dto.MetricFamily) response {
 
 func newCounter(name string, v float64) *dto.MetricFamily {
 	return &dto.MetricFamily{
-		Name: proto.String(name), Help: proto.String("a counter"), Type: dto.MetricType_COUNTER.Enum(),
+		Name: new(name), Help: new("a counter"), Type: dto.MetricType_COUNTER.Enum(),
 		Metric: []*dto.Metric{{
-			Label:   []*dto.LabelPair{{Name: proto.String("a"), Value: proto.String("b")}},
-			Counter: &dto.Counter{Value: proto.Float64(v), Exemplar: newExemplar(v, 5)},
+			Label:   []*dto.LabelPair{{Name: new("a"), Value: new("b")}},
+			Counter: &dto.Counter{Value: new(v), Exemplar: newExemplar(v, 5)},
 		}},
 	}
 }
 
 func newExemplar(v float64, seconds int64) *dto.Exemplar {
 	return &dto.Exemplar{
-		Label:     []*dto.LabelPair{{Name: proto.String("trace"), Value: proto.String("t")}},
-		Value:     proto.Float64(v),
+		Label:     []*dto.LabelPair{{Name: new("trace"), Value: new("t")}},
+		Value:     new(v),
 		Timestamp: &timestamppb.Timestamp{Seconds: seconds},
 	}
 }
@@ -45,9 +45,9 @@ func newExemplar(v float64, seconds int64) *dto.Exemplar {
 // newNativeHistogram returns a native histogram, optionally with classic buckets too.
 func newNativeHistogram(name string, buckets int, schema int32, classic bool) *dto.MetricFamily {
 	h := &dto.Histogram{
-		SampleCount: proto.Uint64(uint64(buckets)), SampleSum: proto.Float64(4),
-		Schema: proto.Int32(schema), ZeroThreshold: proto.Float64(0.001), ZeroCount: proto.Uint64(0),
-		PositiveSpan: []*dto.BucketSpan{{Offset: proto.Int32(1), Length: proto.Uint32(uint32(buckets))}},
+		SampleCount: new(uint64(buckets)), SampleSum: proto.Float64(4),
+		Schema: new(schema), ZeroThreshold: new(0.001), ZeroCount: proto.Uint64(0),
+		PositiveSpan: []*dto.BucketSpan{{Offset: proto.Int32(1), Length: new(uint32(buckets))}},
 		Exemplars:    []*dto.Exemplar{newExemplar(1, 7), newExemplar(2, 6)},
 	}
 	for i := range buckets {
@@ -61,7 +61,7 @@ func newNativeHistogram(name string, buckets int, schema int32, classic bool) *d
 		h.Bucket = []*dto.Bucket{{CumulativeCount: proto.Uint64(1), UpperBound: proto.Float64(1)}}
 	}
 	return &dto.MetricFamily{
-		Name: proto.String(name), Type: dto.MetricType_HISTOGRAM.Enum(),
+		Name: new(name), Type: dto.MetricType_HISTOGRAM.Enum(),
 		Metric: []*dto.Metric{{Histogram: h}},
 	}
 }

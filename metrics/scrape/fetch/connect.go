@@ -64,7 +64,7 @@ func (l *Loop) openConn(ctx context.Context, to destination) (*conn, error) {
 		return nil, ErrUnusual
 	}
 
-	c := &conn{socket: socket{fd: fd, to: to, connectedAt: time.Now().UnixNano()}}
+	c := &conn{fd: fd, to: to, connectedAt: time.Now().UnixNano()}
 	if to.tls != nil {
 		c.transport = &transport{Conn: nc, fd: fd}
 		c.tls, err = tlsclient.Handshake(ctx, c.transport, to.addr, to.tls)

@@ -103,7 +103,7 @@ func NewPage(buf []byte, large bool, encoding Encoding, contentType string) Page
 		Body:        buf,
 		Encoding:    encoding,
 		ContentType: contentType,
-		buffer:      buffer{buf: buf},
+		buf:         buf,
 		hasPermit:   large,
 	}
 }

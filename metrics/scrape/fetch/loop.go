@@ -333,7 +333,7 @@ func (l *Loop) removeConn(c *conn) {
 	l.depot.Discard(Page{buffer: c.buffer})
 	l.poll.removeDescriptor(c.fd)
 	delete(l.open, int32(c.fd))
-	*c = conn{socket: socket{fd: -1}}
+	*c = conn{fd: -1}
 }
 
 // failRequest fails the request of c. If the server had closed a reused connection, the request is

@@ -34,13 +34,14 @@ func explainValueMiss(c *relabel.Config, lset telemetry.Labels) string {
 	}
 
 	shown := joinSources(c, status.HideLabels(lset))
-	text := regexprefix.NewAnchored(c.Regex.String()).Explain([]byte(shown))
+	var text strings.Builder
+	text.WriteString(regexprefix.NewAnchored(c.Regex.String()).Explain([]byte(shown)))
 	for _, name := range c.SourceLabels {
 		if !lset.Has(string(name)) {
-			text += "; label " + string(name) + " is missing"
+			text.WriteString("; label " + string(name) + " is missing")
 		}
 	}
-	return text
+	return text.String()
 }
 
 func joinSources(c *relabel.Config, lset telemetry.Labels) string {

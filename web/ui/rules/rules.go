@@ -125,13 +125,14 @@ func (r *Rule) nonDefaultArguments() (list [][2]string) {
 
 // Line returns the rule on one line, omitting default values.
 func (r *Rule) Line() string {
-	text := strings.ToLower(r.Action)
+	var text strings.Builder
+	text.WriteString(strings.ToLower(r.Action))
 	for _, a := range r.nonDefaultArguments() {
 		if a[0] != "action" {
-			text += " " + a[0] + "=" + a[1]
+			text.WriteString(" " + a[0] + "=" + a[1])
 		}
 	}
-	return text
+	return text.String()
 }
 
 // Text returns rules as blocks of the configuration language.

@@ -128,10 +128,13 @@ func (w *Writer) findBackfill(s *Shard, g *group, late *lateIncrease) (best *bac
 	// A group gets at most one backfill in a write, so the name is unique.
 	since := min(max(w.findWrite(late.from), at-Lookback), at-w.Interval)
 	best = &backfill{
-		group:   group{id: g.id, descriptor: g.descriptor, flags: needsZero, since: since},
-		run:     s.Run + "late" + strconv.FormatInt(w.At, 36),
-		written: since,
-		reached: since,
+		id:         g.id,
+		descriptor: g.descriptor,
+		flags:      needsZero,
+		since:      since,
+		run:        s.Run + "late" + strconv.FormatInt(w.At, 36),
+		written:    since,
+		reached:    since,
 	}
 
 	best.hasSuffix = g.id.Kind() == wire.Native // other groups may have the same labels

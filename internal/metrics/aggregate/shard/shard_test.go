@@ -83,7 +83,7 @@ func TestOldStartZerosAreNotCounted(t *testing.T) {
 	}
 	native := func(count float64) wire.Sample {
 		h := &histogram.FloatHistogram{Schema: 3, ZeroThreshold: 0.001, Count: count, ZeroCount: count}
-		return wire.Sample{Series: wire.Series{Group: wire.GroupID(wire.Native)}, Histogram: wire.AppendHistogram(nil, h)}
+		return wire.Sample{Group: wire.GroupID(wire.Native), Histogram: wire.AppendHistogram(nil, h)}
 	}
 
 	f(wire.Sample{V: 0}, 0)

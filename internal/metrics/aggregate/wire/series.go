@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/model"
@@ -97,11 +98,9 @@ func (id *Identity) Compute(rule *aggregation.Rule, lset labels.Labels, md *tele
 }
 
 func (id *Identity) addLabel(rule *aggregation.Rule, l labels.Label) {
-	for _, name := range rule.Without {
-		if l.Name == name {
-			id.Removed = appendLabel(id.Removed, l.Name, l.Value)
-			return
-		}
+	if slices.Contains(rule.Without, l.Name) {
+		id.Removed = appendLabel(id.Removed, l.Name, l.Value)
+		return
 	}
 
 	id.Descriptor = appendLabel(id.Descriptor, l.Name, l.Value)

@@ -351,7 +351,7 @@ func TestLinksNameHeadings(t *testing.T) {
 func TestABurstInAFileThatStillExistsIsNoProofOfEquality(t *testing.T) {
 	dir := t.TempDir()
 	for path, want := range map[string]int{dir: 1, dir + "/gone": 0} {
-		burst := &entry{Line: compare.Line{Labels: labels.FromStrings("filename", path)}, side: theirs, isInner: true}
+		burst := &entry{Labels: labels.FromStrings("filename", path), side: theirs, isInner: true}
 		if got := listUndecidedLogs([]*entry{burst}); len(got) != want {
 			t.Errorf("%s: got %q", path, got)
 		}
