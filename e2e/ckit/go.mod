@@ -2,10 +2,7 @@ module github.com/divvy-collector/divvy/e2e/ckit
 
 go 1.27.0
 
-require (
-	github.com/grafana/ckit v0.0.0-20251024151910-87043f5a3cf7
-	golang.org/x/net v0.65.0
-)
+require github.com/grafana/ckit v0.0.0-20251024151910-87043f5a3cf7
 
 require (
 	github.com/armon/go-metrics v0.4.1 // indirect
@@ -31,8 +28,8 @@ require (
 	github.com/prometheus/common v0.75.0 // indirect
 	github.com/prometheus/procfs v0.23.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
+	golang.org/x/net v0.65.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
-	golang.org/x/text v0.45.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 

@@ -9,7 +9,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"flag"
 	"fmt"
 	"log"
@@ -23,7 +22,6 @@ import (
 	"github.com/grafana/ckit"
 	"github.com/grafana/ckit/peer"
 	"github.com/grafana/ckit/shard"
-	"golang.org/x/net/http2"
 )
 
 // tokensPerNode is Alloy's setting.
@@ -90,12 +88,12 @@ func run(name, listen, join, label string) error {
 
 // newClient returns an HTTP/2 client without TLS, like Alloy's.
 func newClient() *http.Client {
-	return &http.Client{Transport: &http2.Transport{
-		AllowHTTP: true,
-		DialTLSContext: func(ctx context.Context, network, addr string, _ *tls.Config) (net.Conn, error) {
-			return (&net.Dialer{Timeout: 30 * time.Second}).DialContext(ctx, network, addr)
-		},
-	}}
+	transport := &http.Transport{
+		Protocols:   new(http.Protocols),
+		DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext,
+	}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	return &http.Client{Transport: transport}
 }
 
 // serveOwners responds with the owner of each key in the request body.
