@@ -1,6 +1,9 @@
 package statements
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestBase64DecodeBecomesDecodeOutsideStrings(t *testing.T) {
 	f := func(text, want string) {
@@ -32,4 +35,19 @@ func TestSetIsGuardedWhereTheFunctionCannotBeReplaced(t *testing.T) {
 	keeps("resource", `set(a, b`)
 	keeps("resource", `set(a, b) when c`)
 	keeps("resource", `set_other(a, b)`)
+}
+
+// A guard only adds a condition: the call of set stays as it is.
+func FuzzGuardSetKeepsTheCall(f *testing.F) {
+	f.Add(`set(a["x"], F(b, [c, "),"])) where e or f`)
+	f.Add(`set(value = b, target = resource.a)`)
+	f.Fuzz(func(t *testing.T, statement string) {
+		_, value, end := parseSet(statement)
+		got := GuardSet(statement, "resource")
+
+		isGuarded := strings.HasPrefix(got, statement[:end]+" where ") && strings.HasSuffix(got, value+" != nil")
+		if got != statement && !isGuarded {
+			t.Errorf("%q becomes %q", statement, got)
+		}
+	})
 }
