@@ -48,6 +48,16 @@ func waitUntil(t *testing.T, what string, done func() bool) {
 	}
 }
 
+func TestAllowedInsecureCipherSuitesAreNoDefect(t *testing.T) {
+	sources := toSources(`otelcol.exporter.otlphttp "a" {
+		client { endpoint = "https://a"; tls { cipher_suites = ["TLS_RSA_WITH_AES_128_GCM_SHA256"]; include_insecure_cipher_suites = true } }
+	}`)
+	config := pipeline.Config{Kinds: All(), Env: component.Env{Dir: t.TempDir()}}
+	if warnings, err := pipeline.Check(config, sources); err != nil || warnings != nil {
+		t.Errorf("got %v, and the warnings %v", err, warnings)
+	}
+}
+
 // The components are loaded but not run, so that none connects anywhere.
 func TestADefectMakesOnlyItsComponentUnhealthy(t *testing.T) {
 	const unset, scheme, missing = "DIVVY_IS_NOT_SET is not set", "must begin with http:// or https://", "/none/a.pem does not exist yet"

@@ -51,6 +51,8 @@ func TestHTTPClientErrorsNameTheArgument(t *testing.T) {
 	f("tls_config {\n cert_pem = \"a\"\n}", "no key")
 	f("tls_config {\n key_file = \"a\"\n}", "no certificate")
 	f("tls_config {\n min_version = \"SSL3\"\n}", "use one of TLS10, TLS11, TLS12, TLS13")
+	f("tls_config {\n cipher_suites = [\"AES128-SHA\"]\n}", `tls_config: unknown cipher suite "AES128-SHA"`)
+	f("oauth2 {\n tls_config {\n cipher_suites = [\"TLS_RSA_WITH_AES_128_CBC_SHA\"]\n}\n}", "oauth2 > tls_config cannot have cipher_suites")
 	f("proxy_url = \"http://[::1\"", "parse URL")
 	f("proxy_from_environment = true\nproxy_url = \"http://x\"", "at most one of proxy_from_environment and proxy_url")
 	f("proxy_from_environment = true\nno_proxy = \"x\"", "at most one of proxy_from_environment and no_proxy")

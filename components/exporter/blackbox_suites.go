@@ -9,18 +9,19 @@ import (
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 )
 
+// proberSuites are the cipher suites in the settings of one prober.
+type proberSuites struct {
+	TLS struct {
+		Suites []string `yaml:"cipher_suites"`
+	} `yaml:"tls_config"`
+}
+
 // cutCipherSuites removes http > tls_config > cipher_suites from the modules of blackbox_exporter,
 // which rejects that field. It returns the remaining text, and the suites by module.
 func cutCipherSuites(text string) (string, map[string][]string, error) {
 	var root yaml.Node
 	var file struct {
-		Modules map[string]struct {
-			HTTP struct {
-				TLS struct {
-					Suites []string `yaml:"cipher_suites"`
-				} `yaml:"tls_config"`
-			}
-		}
+		Modules map[string]struct{ HTTP, TCP, GRPC, DNS proberSuites }
 	}
 	if err := yaml.Unmarshal([]byte(text), &root); err != nil {
 		return "", nil, err
@@ -31,6 +32,9 @@ func cutCipherSuites(text string) (string, map[string][]string, error) {
 
 	suites := map[string][]string{}
 	for name, module := range file.Modules {
+		if len(slices.Concat(module.TCP.TLS.Suites, module.GRPC.TLS.Suites, module.DNS.TLS.Suites)) > 0 {
+			return "", nil, fmt.Errorf("module %s: only the prober http can have cipher_suites", name)
+		}
 		if _, err := httpauth.ParseCipherSuites(module.HTTP.TLS.Suites); err != nil {
 			return "", nil, fmt.Errorf("module %s: %w", name, err)
 		}

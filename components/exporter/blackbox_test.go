@@ -2,14 +2,18 @@ package exporter
 
 import (
 	"bytes"
+	"crypto/tls"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/common/version"
+
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 )
 
 // startRecordingSite returns the address of a server, and a channel for one request.
@@ -88,4 +92,37 @@ func TestCredentialsOfEachProberAreRecognised(t *testing.T) {
 	f("{prober: websocket, websocket: {headers: {X-Key: {secrets: [a]}}}}", true)
 	f("{prober: websocket, websocket: {query_response: [{send: login a}]}}", true)
 	f("{prober: unix}", true)
+}
+
+func TestBlackboxReadsTheCipherSuitesOfHTTPModules(t *testing.T) {
+	const modules = `
+modules:
+  first: {prober: http, http: {tls_config: &old {server_name: a, cipher_suites: [TLS_RSA_WITH_AES_128_CBC_SHA]}}}
+  second: {prober: http, http: {tls_config: *old}}
+  plain: {prober: http}
+`
+	c, err := parseBlackboxModules(modules)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	old := []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA}
+	for name, want := range map[string][]uint16{"first": old, "second": old, "plain": nil} {
+		got, err := httpauth.NewTLSConfig(c.Modules[name].HTTP.HTTPClientConfig.TLSConfig)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Equal(got.CipherSuites, want) {
+			t.Errorf("module %s offers %v; want %v", name, got.CipherSuites, want)
+		}
+	}
+
+	rejects := func(module, want string) {
+		t.Helper()
+		if _, err := parseBlackboxModules("modules: {m: " + module + "}"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v; want %q", module, err, want)
+		}
+	}
+	rejects(`{prober: http, http: {tls_config: {cipher_suites: [AES128-SHA]}}}`, `module m: unknown cipher suite "AES128-SHA"`)
+	rejects(`{prober: tcp, tcp: {tls_config: {cipher_suites: [TLS_RSA_WITH_AES_128_CBC_SHA]}}}`, "only the prober http")
 }

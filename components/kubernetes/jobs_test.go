@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"crypto/tls"
 	"errors"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
@@ -87,6 +89,19 @@ proxy_url: http://proxy:1
 	}
 	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(scrape.Config{}, "HTTP")); diff != "" {
 		t.Errorf("want (-), got (+):\n%s", diff)
+	}
+}
+
+func TestJobsOfferTheCipherSuitesOfTheComponent(t *testing.T) {
+	options := scrapeOptions{CipherSuites: []string{"TLS_RSA_WITH_AES_128_CBC_SHA"}}
+	job := buildScrapeConfig(parseScrapeConfig(t, "job_name: j\ntls_config: {server_name: a}\n"), options)
+
+	got, err := httpauth.NewTLSConfig(job.HTTP.TLSConfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got.ServerName != "a" || !cmp.Equal(got.CipherSuites, []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA}) {
+		t.Errorf("the job offers %v to %q", got.CipherSuites, got.ServerName)
 	}
 }
 

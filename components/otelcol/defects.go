@@ -76,7 +76,8 @@ func findTLSDefects(block values) []kinds.Defect {
 		defects = append(defects, kinds.ListDefect(err, name)...)
 	}
 	if suites, ok := block["cipher_suites"].([]string); ok {
-		check("cipher_suites", configtls.Config{CipherSuites: suites})
+		allowsInsecure := block["include_insecure_cipher_suites"] == true
+		check("cipher_suites", configtls.Config{CipherSuites: suites, IncludeInsecureCipherSuites: allowsInsecure})
 	}
 	if curves, ok := block["curve_preferences"].([]string); ok {
 		check("curve_preferences", configtls.Config{CurvePreferences: curves})

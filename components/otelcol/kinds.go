@@ -109,7 +109,7 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.exporter.zipkin", factory: otelexporter.Zipkin, hasQueue: true},
 		{name: "otelcol.processor.attributes", factory: adaptFactory(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
-		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
+		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta, compiles: true},
 		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true},
 		{
 			name:     "otelcol.processor.filter",

@@ -84,3 +84,10 @@ func TestGRPCToAnHTTPPortNamesTheOtherExporter(t *testing.T) {
 		t.Errorf("got %+v", a)
 	}
 }
+
+func TestGRPCHandshakeFailureNamesCipherSuites(t *testing.T) {
+	err := status.Error(codes.Unavailable, `connection error: desc = "transport: authentication handshake failed: remote error: tls: handshake failure"`)
+	if a := classifyGRPCError(err); a.Outcome != deliver.Failed || !strings.Contains(a.Text, "cipher_suites") {
+		t.Errorf("got %+v", a)
+	}
+}

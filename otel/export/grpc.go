@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -136,6 +137,8 @@ func classifyGRPCError(err error) deliver.Answer {
 		a.Text = "the endpoint does not speak gRPC: check its port, tls and any proxy: " + a.Text
 	case containsAny(s.Message(), "http2: frame too large"): // the client has read "HTTP/1.1" as a frame header
 		a.Text += ": use otelcol.exporter.otlphttp, or a gRPC port"
+	case containsAny(s.Message(), "remote error: tls: handshake failure"):
+		a.Text += tlsclient.SuitesRemedy
 	}
 
 	a.Failure.Detail = a.Text

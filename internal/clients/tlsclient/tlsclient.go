@@ -57,13 +57,16 @@ func IsAlert(err error) bool {
 	return ok && op.Op == "remote error"
 }
 
-// ExplainAlert adds a remedy to the alert of a server that has no cipher suite in common with the
-// client, since the alert does not say so. It returns other errors unchanged.
+// SuitesRemedy follows the alert "handshake failure". A server sends that if it has no cipher suite
+// in common with the client, and does not say so.
+const SuitesRemedy = " (if the server has only RSA key exchange, list its suites in cipher_suites)"
+
+// ExplainAlert adds SuitesRemedy to that alert, and returns other errors unchanged.
 func ExplainAlert(err error) error {
 	if !IsAlert(err) || !strings.HasSuffix(err.Error(), "handshake failure") {
 		return err
 	}
-	return fmt.Errorf("%w (if the server has only RSA key exchange, list its suites in cipher_suites)", err)
+	return fmt.Errorf("%w%s", err, SuitesRemedy)
 }
 
 // MayRequireHTTP2 reports whether the server has not confirmed HTTP/1.1 in the handshake. Some
