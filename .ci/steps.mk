@@ -62,7 +62,6 @@ LINT = staticcheck=$$($(GO) tool -n staticcheck) && for module in $(1); do \
 
 lint: ## vet, staticcheck, the workflows and the list of linked modules
 	@$(call LINT,. packaging e2e/ui e2e/ckit examples/custom internal/dev/tools)
-	$(GO) vet -tags=demo ./cmd/divvy
 	./.ci/workflows
 	./.ci/modules
 

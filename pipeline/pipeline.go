@@ -65,9 +65,6 @@ type Config struct {
 
 	Memory  *memory.Budget // each component gets an account; nil means no limit
 	Secrets *redact.Set    // collects the secrets in all arguments; may be nil
-
-	// Deprecated: Use SendMessage.
-	Tell func(node, component string, message []byte)
 }
 
 // A Pipeline runs a configuration. It is safe for concurrent use.
@@ -106,7 +103,6 @@ func (m chanMutex) Unlock() { <-m }
 
 // New returns a Pipeline without a configuration.
 func New(cfg Config) *Pipeline {
-	cfg.applyDeprecated()
 	cfg.Secrets.SetNodeName(cfg.Env.Self)
 	cfg.Env.Log = cmp.Or(cfg.Env.Log, slog.New(slog.DiscardHandler))
 	cfg.ShutdownDeadline = cmp.Or(cfg.ShutdownDeadline, 10*time.Minute)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/keyindex"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator"
@@ -113,7 +114,7 @@ func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jo
 		out.Settings = &jobs.Settings{Scrape: buildScrapeConfig(j.Scrape, o), Rules: withoutTenant(j.Scrape.MetricRelabelConfigs)}
 	}
 
-	own := targetlist.ResetBuffer(previous.own, len(j.Targets))[:len(j.Targets)]
+	own := keyindex.ResetBuffer(previous.own, len(j.Targets))[:len(j.Targets)]
 	for i, t := range j.Targets {
 		out.Targets[i] = t.Labels
 		own[i] = t.Own

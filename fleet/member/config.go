@@ -70,9 +70,6 @@ type Config struct {
 
 	// Stall is the delay of the loop that counts as a pause; 0: 1.5 s.
 	Stall time.Duration
-
-	// Deprecated: Use OnMessage.
-	Told func(component, from string, payload []byte)
 }
 
 // Timings and limits that are not worth a setting.

@@ -36,7 +36,6 @@ type Node struct {
 // Open creates a node as the viewer of a cluster of one. The node responds to peers once Handler is
 // served, and searches for them in Run.
 func Open(cfg Config) (*Node, error) {
-	cfg.applyDeprecated()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -25,9 +25,6 @@ type Config struct {
 	SendMessage func(node string, payload []byte) // sends to the Tasks of the same name on node; nil drops messages
 	Reaches     func(node string) bool            // reports whether node is reachable; nil: none is
 	Log         *slog.Logger                      // nil discards
-
-	// Deprecated: Use SendMessage.
-	Tell func(node string, payload []byte)
 }
 
 // A Do runs a task until ctx is done, and returns the state for the next owner, or nil. The cause
@@ -89,7 +86,6 @@ type Tasks struct {
 
 // New returns Tasks with an empty list.
 func New(cfg Config) *Tasks {
-	cfg.applyDeprecated()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}

@@ -221,7 +221,7 @@ func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Jo
 	seen.Reset(total)
 	for i, name := range names {
 		t := tasks[name]
-		unique := targetlist.ResetBuffer(t.spare, lengths[i])
+		unique := keyindex.ResetBuffer(t.spare, lengths[i])
 		for target := range lists[i] {
 			if !seen.Add(target.hash) {
 				duplicates++

@@ -51,7 +51,7 @@ type Lister struct {
 // List is like Targets, followed by KeepMeta if keepMeta is set.
 func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *List, leftOut int) {
 	spare := cmp.Or(m.spare.Swap(nil), &List{})
-	l = &List{entries: targetlist.ResetBuffer(spare.entries, len(found)), positions: spare.positions, lister: m}
+	l = &List{entries: keyindex.ResetBuffer(spare.entries, len(found)), positions: spare.positions, lister: m}
 	l.positions.Reset(len(found))
 	m.seen.Reset(len(found))
 

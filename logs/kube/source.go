@@ -57,9 +57,6 @@ type Config struct {
 	// Live receives the forwarded lines, and Flow counts them. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
-
-	// Deprecated: Use SendMessage.
-	Tell func(node string, message []byte)
 }
 
 // A Source follows the logs of containers. Run must be called only once; the other methods are safe
@@ -87,7 +84,6 @@ type Source struct {
 
 // New returns a source, which starts reading in Run. It fails if cfg.API is invalid.
 func New(cfg Config) (*Source, error) {
-	cfg.applyDeprecated()
 	if _, err := newAPIClient(cfg.API); err != nil {
 		return nil, err
 	}

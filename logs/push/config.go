@@ -39,9 +39,6 @@ type Config struct {
 	// lost.
 	Peers       func() []string
 	SendMessage func(node string, message []byte)
-
-	// Deprecated: Use SendMessage.
-	Tell func(node string, message []byte)
 }
 
 // An Endpoint is one receiver.

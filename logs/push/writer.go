@@ -48,7 +48,6 @@ var errStopped = fmt.Errorf("loki.write has stopped: %w", logs.ErrGone)
 // New returns a Writer. It reads only the certificates that cfg names. Run opens the queues, and
 // Append waits for that.
 func New(cfg Config) (*Writer, error) {
-	cfg.applyDeprecated()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}

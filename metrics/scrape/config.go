@@ -87,9 +87,6 @@ type Config struct {
 	// Reaches reports whether a node is alive and supports these messages. If it is nil, no node is
 	// reachable.
 	Reaches func(node string) bool
-
-	// Deprecated: Use SendMessage.
-	Tell func(node string, payload []byte)
 }
 
 // keepFixedFields copies the fields that Pool.Update does not replace from the previous

@@ -7,7 +7,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/base/keyindex"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -98,7 +97,7 @@ func (l *targetList) recycle() *targetList {
 // fill makes l the list of found, which has one summary each. foreign is as in Pool.SetMixed.
 func (l *targetList) fill(set *settings, found []telemetry.Target, summaries []*targetSummary, foreign []owner.Key) {
 	l.set = set
-	l.entries = targetlist.ResetBuffer(l.entries, len(found))
+	l.entries = keyindex.ResetBuffer(l.entries, len(found))
 	l.positions.Reset(len(found))
 
 	for i, s := range summaries {

@@ -40,7 +40,6 @@ type Pool struct {
 // New returns a pool without targets and with a sink that drops everything.
 // It fails if cfg is invalid or its metrics cannot be registered.
 func New(cfg Config) (*Pool, error) {
-	cfg.applyDeprecated()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}

@@ -220,9 +220,6 @@ type Env struct {
 
 	Gatherer prometheus.Gatherer // the collector's own metrics
 	Drain    time.Duration       // how long Run may deliver pending data after ctx is cancelled
-
-	// Deprecated: Use SendMessage.
-	Tell func(node string, message []byte)
 }
 
 // Health is the state of an instance.
@@ -387,7 +384,6 @@ type Running struct {
 
 // Build creates an instance; args is a value of type k.Arguments().
 func (k Kind) Build(env Env, args any) (Running, error) {
-	env.applyDeprecated()
 	instance, err := k.build(env, args)
 	if err != nil {
 		return Running{}, err
@@ -429,10 +425,7 @@ func (r Running) HasStarted() bool {
 
 // ReceiveMessage passes a message from another node to the instance if it is a MessageReceiver.
 func (r Running) ReceiveMessage(from string, message []byte) {
-	switch instance := r.instance.(type) {
-	case Addressee: // first, because it may override a MessageReceiver that it embeds
-		instance.Told(from, message)
-	case MessageReceiver:
+	if instance, ok := r.instance.(MessageReceiver); ok {
 		instance.ReceiveMessage(from, message)
 	}
 }

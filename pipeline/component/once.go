@@ -10,7 +10,6 @@ import (
 // this node runs all of them. The instance must forward the messages from ReceiveMessage to its
 // once.Tasks.
 func (e Env) Once(clustered bool) once.Config {
-	e.applyDeprecated()
 	c := once.Config{
 		Self:        e.Self,
 		View:        e.View,

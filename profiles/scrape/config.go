@@ -62,9 +62,6 @@ type Config struct {
 
 	// Reaches reports whether a node can receive messages. Nil means that no node can.
 	Reaches func(node string) bool
-
-	// Deprecated: Use SendMessage.
-	Tell func(node string, message []byte)
 }
 
 // A Type is a profile type.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/fleet/lookup"
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
 )
 
 // newPod returns a pod with the fields that the provider reads.

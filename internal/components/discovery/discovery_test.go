@@ -16,7 +16,6 @@ import (
 	"github.com/prometheus/prometheus/discovery/dns"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/components/finders"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/components/componenttest"
 )
@@ -125,6 +124,9 @@ func TestSecretsStaySecret(t *testing.T) {
 }
 
 func TestRefreshIntervalIsFoundInTheArguments(t *testing.T) {
+	type squashedArguments struct {
+		Common httpSDArguments `alloy:",squash"`
+	}
 	f := func(arguments any, want time.Duration) {
 		t.Helper()
 		if got := findRefreshInterval(reflect.ValueOf(arguments)); got != want {
@@ -132,6 +134,6 @@ func TestRefreshIntervalIsFoundInTheArguments(t *testing.T) {
 		}
 	}
 	f(httpSDArguments{RefreshInterval: 2 * time.Minute}, 2*time.Minute)
-	f(finders.Azure{RefreshInterval: 5 * time.Minute}, 5*time.Minute)
+	f(squashedArguments{httpSDArguments{RefreshInterval: 5 * time.Minute}}, 5*time.Minute)
 	f(fileSDArguments{RefreshInterval: 5 * time.Minute}, 0)
 }

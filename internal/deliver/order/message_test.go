@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
-
 	//lint:ignore SA1019 The package has the message format of commit c98868d.
-	"github.com/divvy-collector/divvy/deliver/turn"
 )
 
 // fullMessage has a different value in every field.
@@ -68,23 +66,9 @@ func TestDecodeRejectsMalformedInput(t *testing.T) {
 	}
 }
 
-// Package turn has the message of commit c98868d.
-func TestMessagesAreCompatibleWithReleasedNodes(t *testing.T) {
-	for _, head := range []time.Time{{}, fullMessage.Head} {
-		released, m := turn.Word{Log: fullMessage.Queue, Head: head}, fullMessage
-		m.Head = head
-		if got, err := turn.Decode(m.Encode()); err != nil || got != released {
-			t.Errorf("a released node reads %+v, %v; want %+v", got, err, released)
-		}
-		if got, err := Decode(turn.Encode(released)); err != nil || got != (Message{Queue: released.Log, Head: head}) {
-			t.Errorf("%+v of a released node is read as %+v, %v", released, got, err)
-		}
-	}
-}
-
 func FuzzDecode(f *testing.F) {
 	f.Add(fullMessage.Encode())
-	f.Add(turn.Encode(turn.Word{Log: "loki", Head: epoch}))
+	f.Add(Message{Queue: "loki", Head: epoch}.Encode())
 	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, 2, protowire.VarintType), 1<<63-1))
 	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, 3, protowire.VarintType), 1<<63))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -29,7 +29,7 @@ var subjects = []subject{
 	{"telemetry", "", "base runtime"},
 	{"clients", "", "base runtime telemetry"},
 
-	{"deliver", "queue telemetry/answer", shared},
+	{"deliver", "queue", shared},
 	{"fleet", "", shared},
 	{"discovery", "kube internal/kube", shared + "fleet"},
 	{"exporters", "", shared},
@@ -54,7 +54,7 @@ var subjects = []subject{
 // pure lists the packages without side effects. They must not import the impure ones.
 var (
 	pure = []string{
-		"deliver/turn", "fleet/balance", "fleet/handover", "fleet/owner", "fleet/simulate",
+		"fleet/balance", "fleet/handover", "fleet/owner", "fleet/simulate",
 		"internal/deliver/order", "internal/fleet/ownership", "internal/runtime/decodesize", "internal/web/manual",
 		"internal/editor/help", "internal/editor/outline", "internal/web/refpage",
 		"internal/metrics/aggregate/cluster", "internal/metrics/aggregate/shard", "internal/metrics/aggregate/wire",

@@ -18,7 +18,7 @@ func TestQuickTargetsNeedNoLargeLibrary(t *testing.T) {
 
 	packages := regexp.MustCompile(`(?m)^\./.*`).FindAllString(string(list), -1)
 	files := regexp.MustCompile(`(?m)^e2e/.*`).FindAllString(string(list), -1)
-	for _, patterns := range [][]string{{"./cmd/divvy-slim"}, {"-tags=demo", "./cmd/divvy"}, packages, files} {
+	for _, patterns := range [][]string{{"./cmd/divvy-slim"}, packages, files} {
 		cmd := exec.Command("go", append([]string{"list", "-deps", "-test"}, patterns...)...)
 		cmd.Dir = "../../.."
 		out, err := cmd.CombinedOutput()

@@ -10,7 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/keyindex"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 )
 
 // A listing is all that a Table keeps of an item that concerns only other nodes.
@@ -28,7 +27,7 @@ type listingIndex struct {
 
 // reset returns an empty index for n entries that reuses the memory of l and byKey.
 func (l listingIndex) reset(n int, byKey keyindex.Index[owner.Key]) listingIndex {
-	l.all = targetlist.ResetBuffer(l.all, n)
+	l.all = keyindex.ResetBuffer(l.all, n)
 	l.byKey = byKey
 	l.byID.Reset(n)
 	l.byKey.Reset(n)

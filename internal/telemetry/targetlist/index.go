@@ -11,6 +11,7 @@ package targetlist
 import (
 	"slices"
 
+	"github.com/divvy-collector/divvy/internal/base/keyindex"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -31,7 +32,7 @@ func (x *Index) Len() int { return len(x.entries) }
 // Match returns the position of each target in x, or -1. It reads the labels only of targets that do
 // not follow their predecessor in x. The result is valid until the next call.
 func (x *Index) Match(targets []telemetry.Target) []int32 {
-	x.positions = ResetBuffer(x.positions, len(targets))[:len(targets)]
+	x.positions = keyindex.ResetBuffer(x.positions, len(targets))[:len(targets)]
 	positions := x.positions
 	finder := hashFinder{entries: x.entries}
 

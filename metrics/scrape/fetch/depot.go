@@ -12,21 +12,13 @@ import (
 // has arrived.
 const LargeBytes = 4 << 20
 
-// LargePlaces was the maximum number of concurrent large bodies.
-//
-// Deprecated: the memory budget limits them.
-const LargePlaces = 2
-
 // A Depot is a pool of page buffers. It is safe for concurrent use.
 type Depot struct {
 	Buffers
-
-	// Deprecated: large bodies need no permit. Discard still releases one that NewPage was told of.
-	Large chan struct{}
 }
 
 // NewDepot returns a depot without buffers.
-func NewDepot() *Depot { return &Depot{Large: make(chan struct{}, LargePlaces)} }
+func NewDepot() *Depot { return &Depot{} }
 
 // A buffer holds the response to one request.
 type buffer struct {
@@ -96,23 +88,8 @@ func (d *Depot) ReadPage(_ context.Context, body io.Reader, length int64, r *Req
 	return Page{Body: b.buf, buffer: b}, nil
 }
 
-// NewPage returns a page for a body that the caller has read into buf, a buffer from the depot.
-// large indicates that it holds a permit from Depot.Large.
-func NewPage(buf []byte, large bool, encoding Encoding, contentType string) Page {
-	return Page{
-		Body:        buf,
-		Encoding:    encoding,
-		ContentType: contentType,
-		buf:         buf,
-		hasPermit:   large,
-	}
-}
-
 // Discard releases the memory of a page.
 func (d *Depot) Discard(pg Page) {
 	d.Put(pg.buf)
 	pg.reserved.Release()
-	if pg.hasPermit {
-		<-d.Large
-	}
 }

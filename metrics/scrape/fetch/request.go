@@ -72,7 +72,6 @@ type Page struct {
 	Unusual     bool          // only net/http could parse it, and the connection was closed
 
 	buffer
-	hasPermit bool // see NewPage
 }
 
 // A StatusError is the status of a non-200 response.

@@ -61,7 +61,6 @@ func New(name string, env scrape.Config) (*Pools, error) {
 		return nil, err
 	}
 
-	applyDeprecated(&env)
 	commons.SetSender(env.SendMessage)
 	return &Pools{
 		commons: commons,

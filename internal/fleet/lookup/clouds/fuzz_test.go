@@ -1,4 +1,4 @@
-package lookup
+package clouds
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
 	"github.com/divvy-collector/divvy/fleet/lookup/kube"
 	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
@@ -65,7 +66,8 @@ func FuzzProviderResponse(f *testing.F) {
 	server, arguments := startProviderServer(f)
 	lookUp := func(t testing.TB, route uint8) ([]string, error) {
 		name := fuzztest.Pick(providerRoutes, route).provider
-		c := Config{Provider: "provider=" + name + " " + arguments[name], Port: 1, Providers: map[string]Provider{kube.Name: kube.Provider()}}
+		c := lookup.Config{Provider: "provider=" + name + " " + arguments[name], Port: 1, Providers: Providers()}
+		c.Providers[kube.Name] = kube.Provider()
 		return c.Peers(t.Context())
 	}
 	for i, r := range providerRoutes {

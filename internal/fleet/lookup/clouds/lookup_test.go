@@ -1,12 +1,14 @@
-package lookup
+package clouds
 
 import (
 	"strings"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/fleet/lookup"
 )
 
 func TestValidateListsProviders(t *testing.T) {
-	c := Config{Provider: "provider=gce project_name=x"}
+	c := lookup.Config{Provider: "provider=gce project_name=x", Providers: Providers()}
 	if err := c.Validate(); err != nil {
 		t.Error(err)
 	}

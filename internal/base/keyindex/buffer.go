@@ -1,4 +1,4 @@
-package targetlist
+package keyindex
 
 // ResetBuffer returns an empty slice with capacity for n items. It reuses buffer unless that is too
 // small or far too large. Otherwise, garbage collection of the previous lists would dominate the

@@ -1,6 +1,0 @@
-package simulate
-
-// Deed is the former name of Action.
-//
-// Deprecated: Use [Action].
-type Deed = Action
