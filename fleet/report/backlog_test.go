@@ -78,7 +78,7 @@ func TestQueueIsAProblemOnlyIfItsItemsHaveWaited(t *testing.T) {
 	f(2*time.Hour, time.Second, 0)
 	f(2*time.Hour, time.Minute, time.Minute)
 	f(0, time.Minute, time.Minute) // timestamps in the future
-	f(time.Minute, 0, time.Minute) // a node of an older version
+	f(time.Minute, 0, time.Minute) // the time of queuing is unknown
 }
 
 func TestBacklogsAreMergedAndSorted(t *testing.T) {
@@ -162,7 +162,7 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 			h := w.nodes[name]
 			h.mu.Lock()
 			h.node.Queues = []status.Endpoint{e}
-			h.node.Problems = []string{"w is unhealthy: endpoint 1: the receiver has accepted no samples since 10:00:00 UTC; they wait on disk: EOF"}
+			h.node.Conditions = []condition.Condition{{Code: condition.WriterBlocked, Component: "w", Detail: "the receiver has accepted no samples"}}
 			h.mu.Unlock()
 		}
 		since := time.Now().Add(-time.Minute).UTC()

@@ -16,8 +16,8 @@ type brief struct {
 	View    string   `json:"view"`   // hash of the current and announced ownership
 	Config  string   `json:"config"` // hash of the configuration
 
-	Overview   *overview `json:"overview,omitempty"` // nil: the node runs an older build
-	HasOutages bool      `json:"has_outages,omitempty"`
+	Overview   overview `json:"overview"`
+	HasOutages bool     `json:"has_outages,omitempty"`
 }
 
 // A briefExchange builds this node's brief and collects the briefs of its peers. Only Run collects.
@@ -39,7 +39,7 @@ type briefExchange struct {
 func (e *briefExchange) buildBrief() brief {
 	b := brief{
 		View:       hashView(e.cfg.View.Load(), e.cfg.Now()),
-		Overview:   new(e.overview.Load()),
+		Overview:   e.overview.Load(),
 		HasOutages: !e.outages.isEmpty(),
 		Digests:    e.local.listDigests(),
 	}

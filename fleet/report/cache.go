@@ -70,7 +70,7 @@ func (e *briefExchange) pollWatched(ctx context.Context, peers []Peer) pollResul
 func (e *briefExchange) publishOverview(own brief, o overview) {
 	e.overview.Set(o)
 
-	own.Overview = &o
+	own.Overview = o
 	if e.cfg.PublishChecksum != nil {
 		e.cfg.PublishChecksum(own.computeChecksum())
 	}
@@ -78,6 +78,6 @@ func (e *briefExchange) publishOverview(own brief, o overview) {
 
 // rulesOutOutages reports whether the briefs of peers replace a poll of their failing targets.
 func rulesOutOutages(peers []nodeResponse[brief]) bool {
-	mayHaveOutages := func(s nodeResponse[brief]) bool { return s.value.HasOutages || s.value.Overview == nil }
+	mayHaveOutages := func(s nodeResponse[brief]) bool { return s.value.HasOutages }
 	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, mayHaveOutages)
 }

@@ -1,8 +1,10 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -75,4 +77,33 @@ func summariseFailure(f condition.Failure) string {
 		return fmt.Sprintf("HTTP %d", f.Status)
 	}
 	return formatCause(f.Detail)
+}
+
+// findFailure returns the last failure of an endpoint.
+func findFailure(e status.Endpoint) condition.Failure {
+	return completeFailure(e.Failure, cmp.Or(e.LastFailure, e.Err))
+}
+
+// completeFailure returns f or, if that is not set, the failure that err describes. The errors of
+// probes and of the disk are only texts.
+func completeFailure(f condition.Failure, err string) condition.Failure {
+	if f != (condition.Failure{}) {
+		return f
+	}
+	return parseFailure(err)
+}
+
+// httpError matches the status and the body in the error of a request.
+var httpError = regexp.MustCompile(`(?:^|HTTP (?:status )?|answered )([345]\d\d)\b[^:]*(?:: (.+))?`)
+
+// networkContext matches the parts of an error that condition.Summarise omits.
+var networkContext = regexp.MustCompile(
+	`(Get|Post) "[^"]*": |(dial|read|write) (tcp|udp|unix)( \S+)?: ((connect|read|write): )?|lookup \S+( on \S+)?: `)
+
+func parseFailure(err string) condition.Failure {
+	if match := httpError.FindStringSubmatch(err); match != nil {
+		code, _ := strconv.Atoi(match[1])
+		return condition.Failure{Status: code, Detail: match[2]}
+	}
+	return condition.Failure{Detail: networkContext.ReplaceAllString(err, "")}
 }

@@ -29,7 +29,7 @@ func (r *Reporter) followsChange(n *Node) bool {
 }
 
 // sumDeadEnds returns the dead ends of the signals that pass on no node. It returns none if the
-// configuration is unchanged, or if a node that may deliver them is dead or has an older build.
+// configuration is unchanged, or if a node that may deliver them is dead or reports no passage.
 func sumDeadEnds(f *Fleet) (sums []fleetFinding) {
 	if !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.FollowsChange }) {
 		return nil

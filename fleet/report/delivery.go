@@ -10,9 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// areLost ends the text about a receiver that rejects data.
-const areLost = "; they are lost"
-
 // maxHandoverLag is the lag that a planned change may cause while the receiver works.
 const maxHandoverLag = 30 * time.Second
 
@@ -161,7 +158,7 @@ func describeDelivery(p Problem, e status.Endpoint, now time.Time) string {
 		}
 		text += fmt.Sprintf(" to %s through node %s, and cannot reach the receiver directly", e.URL, e.Via)
 	case condition.ReceiverRejects:
-		text = fmt.Sprintf("%s: receiver %s rejects %s since %s%s", e.Component, e.URL, e.Units(), since, areLost)
+		text = fmt.Sprintf("%s: receiver %s rejects %s since %s; they are lost", e.Component, e.URL, e.Units(), since)
 	case condition.QueueWaiting:
 		// A queue that waits sends no data, so its error may be out of date.
 		text = fmt.Sprintf("%s waits for node %s, whose older %s must reach %s first", e.Component, e.WaitsFor, e.Units(), e.URL)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -88,7 +89,7 @@ func TestDeniedAccessIsOneProblemOfAllBlockedNodes(t *testing.T) {
 		e.Component = "w"
 		n := Node{Name: name, Queues: []status.Endpoint{e}}
 		if e.Err != "" {
-			n.Details = []NodeProblem{NewHealthProblem("w", "unhealthy", "endpoint 1: the receiver has accepted no samples", now)}
+			n.Conditions = []condition.Condition{{Code: condition.WriterBlocked, Component: "w", Since: now}}
 		}
 		New(Config{}).addProblems(&n, now)
 		return n

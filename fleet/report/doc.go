@@ -43,9 +43,9 @@
 // # History of the signals
 //
 // A node saves its part of the overview's chart every minute and when it stops, and one peer keeps a
-// copy (signals_history.go, signals_copies.go). A part is missing shortly before a crash, if both copies
-// are gone, or if the node has an older build. Each point has the share of missing nodes, so that the
-// page can estimate their rates from those of the others.
+// copy (signals_history.go, signals_copies.go). A part is missing shortly before a crash, or if both
+// copies are gone. Each point has the share of missing nodes, so that the page can estimate their
+// rates from those of the others.
 //
 // # Parts
 //

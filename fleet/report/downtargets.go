@@ -24,7 +24,7 @@ type DownGroup struct {
 	App   string    `json:"app,omitempty"` // see Job.App
 	Err   string    `json:"error"`         // without the parts that differ between targets; empty: various
 	Count int       `json:"count"`
-	Since time.Time `json:"since,omitzero"` // zero from an older build
+	Since time.Time `json:"since,omitzero"`
 
 	Hosts NodeSet `json:"hosts,omitzero"` // of the first maxDownHosts targets, if they are pods
 }
@@ -62,10 +62,6 @@ func groupOutages(list []Outage, apps, hosts map[rowKey]string) []DownGroup {
 	byKey := map[[3]string]DownGroup{}
 	reasons := map[string]string{} // by cause, which most outages share
 	for _, out := range list {
-		if out.Cause == "" {
-			out.Cause = summariseScrapeError(out.Err)
-		}
-
 		if reasons[out.Cause] == "" {
 			reasons[out.Cause] = condition.FindReason(out.Cause)
 		}
@@ -95,12 +91,10 @@ func groupOutages(list []Outage, apps, hosts map[rowKey]string) []DownGroup {
 	return groups[:min(len(groups), maxDownGroups)]
 }
 
-// listDownGroups returns groups that cover all failing targets of a node of any build.
+// listDownGroups returns groups that cover all failing targets of a node.
 func listDownGroups(n *Node) (groups []DownGroup) {
 	rest := DownGroup{Count: n.Load.Failing, Since: n.Load.FailingSince}
 	for _, g := range n.Down {
-		g.Err = upgradeDownError(g.Err)
-		g.Since = cmp.Or(g.Since, n.Load.FailingSince)
 		groups = append(groups, g)
 		rest.Count -= g.Count
 	}

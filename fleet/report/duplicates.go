@@ -43,8 +43,7 @@ func (d *duplicateFinder) sampleSets(limit int) (sets []fingerprint.Set) {
 	return sets
 }
 
-// update polls the nodes that have unshared targets, unless the last result is recent. Older builds
-// reject the request, and are left out.
+// update polls the nodes that have unshared targets, unless the last result is recent.
 func (d *duplicateFinder) update(ctx context.Context, nodes []Node) {
 	hosts := findUnsharedHosts(nodes)
 	ttl := time.Duration(len(hosts)) * duplicatesTTLPerNode

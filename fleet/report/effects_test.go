@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -22,7 +23,7 @@ func TestDeadNodeAndItsBacklogsAreOneProblem(t *testing.T) {
 func TestTooFewMembersAreOneProblem(t *testing.T) {
 	f := Fleet{
 		Quorum:   Quorum{Needed: 3, Serving: 1},
-		Nodes:    []Node{{Name: "a", Problems: []string{"fewer than 3 members since 2026-01-01T12:00:00Z"}}},
+		Nodes:    []Node{{Name: "a", Conditions: []condition.Condition{{Code: condition.ClusterTooSmall, Detail: "fewer than 3 members"}}}},
 		Coverage: []Coverage{{Component: "x", Targets: 2, Unowned: 2}, {Component: "y", Targets: 1, Unowned: 1}},
 	}
 	checkRows(t, f, "lost [a] the cluster has 1 of 3 required members, so shared targets are not scraped")

@@ -177,7 +177,7 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 			}
 
 			f.Since = cmp.Or(f.Since, f.Reloaded)
-			sums = addToSums(sums, upgradeFinding(f, nodes[i].Queues), nodes[i].Name)
+			sums = addToSums(sums, f, nodes[i].Name)
 		}
 	}
 	return sums

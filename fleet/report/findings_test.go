@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 func TestLossComesFirstAndEachCauseOnce(t *testing.T) {
@@ -16,8 +16,8 @@ func TestLossComesFirstAndEachCauseOnce(t *testing.T) {
 			{Kind: accounting.Fails, Component: "r", Unit: accounting.Requests, Count: failed, Total: 10, Span: time.Minute, Reason: "401 on " + name},
 		}
 		delay := "w cannot deliver to u: read tcp 10.0.0.1:" + port + "->u: reset; next attempt in " + port + " s"
-		queues := []status.Endpoint{{Component: "w", URL: "u"}}
-		return Node{Name: name, Queues: queues, Findings: findings, Problems: append(describeFindings(findings), delay)}
+		failing := newNodeProblem(Problem{Code: condition.ReceiverFailing, Component: "w", Endpoint: "u", Text: delay})
+		return Node{Name: name, Findings: findings, Details: []NodeProblem{failing}}
 	}
 	var got []string
 	for _, p := range listProblems(&Fleet{Nodes: []Node{newNode("a", "41", 1), newNode("b", "42", 2)}}) {

@@ -254,7 +254,7 @@ func (g *problemGroup) addEndpoints(p Problem) Problem {
 }
 
 // addOtherCauses returns p with the errors that differ from its own, so that no node is said to have
-// the error of another. The keys are equal if two errors differ only in times, ports or paths.
+// the error of another.
 func (g *problemGroup) addOtherCauses(p Problem) Problem {
 	keys := []string{g.best.Key}
 	for _, m := range g.members {

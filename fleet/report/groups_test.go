@@ -40,11 +40,11 @@ func TestEachEndpointIsAProblemWithItsOwnNodes(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 	if a, b := f.Nodes[0].Details, f.Nodes[1].Details; len(a) != 1 || a[0].Key != b[0].Key {
-		t.Errorf("an older build does not merge %+v and %+v", a, b)
+		t.Errorf("the keys of %+v and %+v differ", a, b)
 	}
 }
 
-func TestNoteIsNoProblemInAnyBuild(t *testing.T) {
+func TestNoteIsNoProblem(t *testing.T) {
 	n := newFaultyNode(condition.InputInvalid, "no port", "shop/db")
 	f := judgeNodes(n, n)
 	if len(f.Problems)+len(f.Nodes[0].Problems) > 0 {
@@ -94,20 +94,12 @@ func TestRejectionOfSomeOrAllRequestsHasOneIdentity(t *testing.T) {
 	}
 }
 
-// The texts and keys are those of 0.4.0.
-func TestOlderBuildsMergeInBothDirections(t *testing.T) {
-	f := func(n Node, text, key string) {
+// A peer of 0.6.0 compares these keys with its own.
+func TestErrorKeysAreStable(t *testing.T) {
+	f := func(n Node, want string) {
 		t.Helper()
-		fleet := judgeNodes(n)
-		if got := fleet.Nodes[0].Details[0].Key; got != key {
-			t.Errorf("got the key %q, want %q", got, key)
-		}
-
-		fleet.Nodes = append(fleet.Nodes,
-			Node{Name: "b", Queues: n.Queues, Details: []NodeProblem{{Key: key, Text: text}}},
-			Node{Name: "c", Queues: n.Queues, Problems: []string{text}})
-		if got := listProblems(&fleet); len(got) != 1 || got[0].Nodes != NewNodeSet("a", "b", "c") {
-			t.Errorf("got %+v", got)
+		if got := judgeNodes(n).Nodes[0].Details[0].Key; got != want {
+			t.Errorf("got the key %q, want %q", got, want)
 		}
 	}
 	member := func(code condition.Code, detail string) Node {
@@ -115,12 +107,11 @@ func TestOlderBuildsMergeInBothDirections(t *testing.T) {
 	}
 
 	const alone = "peers were expected and none was found: another secret"
-	f(member(condition.PeersMissing, alone), alone, alone)
-	f(member(condition.ClusterTooSmall, "fewer than 4 members"), "fewer than 4 members since 2026-01-01T12:00:00Z", "fewer than 4 members ")
-	f(newFaultyNode(condition.ComponentUnhealthy, "x", ""), "w is unhealthy: x", "w is unhealthy: x")
-	f(Node{Config: Configuration{Err: "/a:2:1: x"}}, configRejected+"/b:2:1: x", configRejected+":2:1: x")
-	f(Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Lag: time.Hour}}}, "w is 1h0m0s behind in sending to U", "w U")
-	f(Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Via: "d"}}}, "w delivers to U through node d", "w U relayed")
+	f(member(condition.PeersMissing, alone), alone)
+	f(member(condition.ClusterTooSmall, "fewer than 4 members"), "fewer than 4 members ")
+	f(newFaultyNode(condition.ComponentUnhealthy, "x", ""), "w is unhealthy: x")
+	f(newFaultyNode(condition.InputUnreadable, "denied", "/1"), "w input-unreadable")
+	f(Node{Config: Configuration{Err: "/a:2:1: x"}}, configRejected+":2:1: x")
 }
 
 func TestCountOfItemsDoesNotDependOnNodes(t *testing.T) {

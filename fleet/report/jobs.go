@@ -47,11 +47,6 @@ func (j jobCounts) addAll(other jobCounts) {
 	}
 }
 
-// lacksJobs reports whether the part comes from an older version, which ignores Query.ByJob.
-func (p *pagePart) lacksJobs(q Query) bool {
-	return q.ByJob && len(p.Jobs) == 0 && p.Counts != Counts{}
-}
-
 // A Job counts the targets that a node owns, or the files that it reads, with one job label in one component.
 // A file is up if it is open, and a pattern without files is down.
 type Job struct {
@@ -66,7 +61,8 @@ type Job struct {
 	Emptied   int     `json:"emptied,omitempty"` // targets that are up, and whose samples are all dropped by rules
 }
 
-// ListJobs returns the jobs of each node. It returns nil unless all nodes report them.
+// ListJobs returns the jobs of each node. It returns nil unless all nodes report them, which
+// they do not in a baseline from before 0.6.0.
 func (f *Fleet) ListJobs() []Job { return listJobs(f.Nodes) }
 
 func listJobs(nodes []Node) []Job {

@@ -149,19 +149,7 @@ func markLosses(absences []Problem, backlogs []Backlog) {
 	}
 }
 
-// ListNotes returns the notes of the fleet and of its nodes, each once.
+// ListNotes returns the sorted notes of the fleet and of its nodes, each once.
 func (f *Fleet) ListNotes() []string {
-	notes := slices.Clone(f.Notes)
-	for _, note := range f.NoteDetails {
-		notes = append(notes, note.Text)
-	}
-
-	if len(f.NoteDetails) == 0 { // an older build does not merge the notes of the nodes
-		for i := range f.Nodes {
-			notes = append(notes, f.Nodes[i].Notes...)
-		}
-	}
-
-	slices.Sort(notes)
-	return slices.Compact(notes)
+	return slices.Compact(slices.Sorted(slices.Values(f.Notes)))
 }

@@ -37,12 +37,12 @@ type Node struct {
 	Conditions []condition.Condition `json:"conditions,omitempty"`
 
 	Findings []accounting.Finding `json:"findings,omitempty"`       // the first Problems, in a form that can be added up
-	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems; nil from an older build
+	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems
 	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
 	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them, and writers that drain a removed queue
-	Passage  *accounting.Passage  `json:"passage,omitempty"`        // nil from an older build
+	Passage  *accounting.Passage  `json:"passage,omitempty"`
 
-	Flows []accounting.Flow `json:"flows,omitzero"` // the rates of its components; nil from an older build
+	Flows []accounting.Flow `json:"flows,omitzero"` // the rates of its components; nil in a baseline from before 0.5.0
 
 	// FollowsChange is true in the first hour of a process if its predecessor or a peer has run another
 	// configuration.
@@ -51,7 +51,7 @@ type Node struct {
 	Load       Load               `json:"load"`
 	Queues     []status.Endpoint  `json:"queues"`
 	Skew       map[string]float64 `json:"skew"`                 // seconds by which each peer's clock is ahead of its own
-	ClockAhead *float64           `json:"clockAhead,omitempty"` // seconds by which its clock is ahead of the cluster's; nil from an older build
+	ClockAhead *float64           `json:"clockAhead,omitempty"` // seconds by which its clock is ahead of the cluster's; nil without a cluster
 	Targets    []Digest           `json:"targets"`
 	Events     []Event            `json:"events"` // the latest, oldest first
 
@@ -60,8 +60,8 @@ type Node struct {
 	Removed   []string                `json:"removed,omitempty"`  // former peers whose Kubernetes nodes have been deleted
 	Starved   []string                `json:"starved,omitempty"`  // nodes that were short of CPU time when they were last heard
 
-	Jobs []Job       `json:"jobs,omitzero"`  // nil from an older build
-	Down []DownGroup `json:"down,omitempty"` // Load.Failing by job and cause; nil from an older build
+	Jobs []Job       `json:"jobs,omitzero"`  // nil only from a version before 0.6.0
+	Down []DownGroup `json:"down,omitempty"` // Load.Failing by job and cause
 
 	Locality owner.Locality `json:"locality,omitzero"` // the value of its flag
 	Pairs    []PairCoverage `json:"pairs,omitempty"`   // its disagreements with peers about shared discovery

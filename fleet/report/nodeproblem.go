@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 	"time"
 
@@ -12,8 +13,7 @@ import (
 type NodeProblem struct {
 	Problem
 
-	Key           string `json:"key"`                // for older builds: equal for the problems that have one cause
-	Rank          int    `json:"rank,omitempty"`     // for older builds: the highest of one Key describes the cause best
+	Key           string `json:"key"`                // equal if two errors differ only in times, ports or paths
 	MayBeHandover bool   `json:"handover,omitempty"` // a delay so short that a restart can cause it
 	WaitsFor      string `json:"waitsFor,omitempty"` // the node whose older items must arrive first
 
@@ -23,7 +23,29 @@ type NodeProblem struct {
 // newNodeProblem completes p by the rule for its code.
 func newNodeProblem(p Problem) NodeProblem {
 	p = applyRule(p)
-	return NodeProblem{Problem: p, Key: formatLegacyKey(p), Rank: legacyRanks[p.Code]}
+	return NodeProblem{Problem: p, Key: formatErrorKey(p)}
+}
+
+// nodeSpecificText matches the parts of a message that vary between nodes: the start time, the lag,
+// the local port and the backoff.
+var nodeSpecificText = regexp.MustCompile(
+	`\bsince (\d\d:\d\d:\d\d \w+|\d{4}-\S+)|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
+
+// configPath matches the names of files in the error of a configuration, which may differ between
+// nodes: before a position, as an absolute path, or by their extension.
+var configPath = regexp.MustCompile(`(?:^|; )[^;]*?(:\d+:\d+: )|(?:^|[\s"])/[^\s":]*|[^\s"]+\.alloy\b`)
+
+// formatErrorKey returns NodeProblem.Key. Keys of different nodes are compared, so they must equal
+// those of 0.6.0, except for problems about delivery, whose keys are not read.
+func formatErrorKey(p Problem) string {
+	countsObjects := p.Count > 0 && p.Code != condition.ComponentUnhealthy
+	switch {
+	case p.Code == condition.ConfigRejected:
+		return configRejected + configPath.ReplaceAllString(strings.TrimPrefix(p.Text, configRejected), "$1")
+	case p.Endpoint != "", countsObjects:
+		return p.Component + " " + string(p.Code)
+	}
+	return nodeSpecificText.ReplaceAllString(p.Text, "")
 }
 
 // configRejected precedes the error in the text about a node that has rejected its configuration.
@@ -93,17 +115,16 @@ func summariseConditions(n *Node, now time.Time) (problems []NodeProblem, notes 
 	return problems, notes
 }
 
-// listNodeProblems returns the problems and notes of a node of any build, without its findings.
+// listNodeProblems returns the problems and notes of a node, without its findings.
 func listNodeProblems(n *Node, now time.Time) []NodeProblem {
-	upgraded := upgradeNode(*n, now)
-	list := describeConditions(&upgraded)
+	list := describeConditions(n)
 
 	isSummarised := map[problemKey]bool{}
 	for _, p := range list {
 		isSummarised[findProblemKey(p.Problem)] = true
 	}
 
-	for _, p := range upgraded.Details {
+	for _, p := range n.Details {
 		if !isSummarised[findProblemKey(p.Problem)] {
 			list = append(list, p)
 		}

@@ -39,11 +39,11 @@ const (
 type Outage struct {
 	Component string    `json:"c"`
 	Key       owner.Key `json:"k,string"`
-	Job       string    `json:"j,omitempty"` // empty from an older build
+	Job       string    `json:"j,omitempty"`
 	Since     time.Time `json:"s"`           // the first scrape that failed
 	At        time.Time `json:"a"`           // the latest scrape that failed
 	Err       string    `json:"e,omitempty"` // its error
-	Cause     string    `json:"u,omitempty"` // as in status.Target; empty from an older build
+	Cause     string    `json:"u,omitempty"` // as in status.Target
 
 	CauseSince time.Time `json:"v,omitzero"` // when Cause last changed; zero: never
 

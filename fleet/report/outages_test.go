@@ -81,15 +81,14 @@ func TestEachJobAndCauseIsAProblem(t *testing.T) {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}
-	db := Outage{Job: "db", Err: "server returned HTTP status 500 Internal Server Error"}
-	api1 := Outage{Job: "api", Err: `Get "http://h1/": dial tcp h1:80: connect: connection refused`}
-	api2 := Outage{Job: "api", Err: `Get "http://h2/": dial tcp h2:80: connect: connection refused`}
+	db := Outage{Job: "db", Cause: "HTTP 500"}
+	api := Outage{Job: "api", Cause: "connection refused"}
 
 	f("2 of 9 targets down in job db: HTTP 500", 2, db, db)
-	f("1 of 9 targets down in job db: HTTP 500; 2 targets down in job api: connection refused", 3, db, api1, api2)
+	f("1 of 9 targets down in job db: HTTP 500; 2 targets down in job api: connection refused", 3, db, api, api)
 	f("1 of 9 targets down in job db: HTTP 401; 1 of 9 targets down in job db: HTTP 500", 2, db, Outage{Job: "db", Cause: "HTTP 401"})
 
-	// Older builds report no groups.
+	// The number of groups is limited, so they may not cover all targets.
 	f("3 targets down", 3)
 	f("1 of 9 targets down in job db: HTTP 500; 2 targets down", 3, db)
 }

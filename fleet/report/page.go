@@ -173,12 +173,10 @@ const maxTableTargets = 50_000
 // needsTable reports whether the parts may lack targets that a table of all would show.
 func needsTable(polled pollResult[pagePart], q Query) bool {
 	isPartial := false
-	lacksJobs := false
 	var total, matched int
 	for i := range polled.responses {
 		p := &polled.responses[i].value
 		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d Digest) bool { return d.IsPartial })
-		lacksJobs = lacksJobs || p.lacksJobs(q)
 		total += p.Total
 		matched += p.Counts.forHealth("")
 	}
@@ -189,7 +187,7 @@ func needsTable(polled pollResult[pagePart], q Query) bool {
 
 	isSearch := q.Key != 0 || q.URL != "" || q.Text != ""
 	mayBeUnowned := isPartial && matched == 0 && isSearch
-	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned || lacksJobs
+	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned
 }
 
 // mergePageParts merges the parts of all nodes into a page.

@@ -21,7 +21,7 @@ type Problem struct {
 	Runbook  string    `json:"runbook"`        // a section of the manual, such as "runbooks#divvybackloggrowing"
 
 	// Code, Component, Job, App, Endpoint, Status and Reason identify a problem, also across restarts.
-	Code     condition.Code `json:"code,omitempty"`     // empty from an older build
+	Code     condition.Code `json:"code,omitempty"`     // empty in a baseline from before 0.5.0
 	Endpoint string         `json:"endpoint,omitempty"` // the receiver, path, object or absent node; empty: none or several
 	Status   int            `json:"status,omitempty"`   // of the receiver's response
 	Job      string         `json:"job,omitempty"`      // of the affected targets

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -39,7 +40,7 @@ func TestEveryRunbookExists(t *testing.T) {
 	}
 }
 
-func TestReceiverErrorsOfOlderBuildsBecomeCauses(t *testing.T) {
+func TestErrorsWithoutAFailureBecomeCauses(t *testing.T) {
 	f := func(err, want string) {
 		t.Helper()
 		if got := describeFailure(parseFailure(err)); got != want {
@@ -52,8 +53,7 @@ func TestReceiverErrorsOfOlderBuildsBecomeCauses(t *testing.T) {
 	f("HTTP 400: "+strings.Repeat("ä", 200)+" is too long", "the receiver answered HTTP 400: "+strings.Repeat("ä", 200)+" is too long")
 }
 
-// Node c runs an older build, which reports only sentences.
-func TestOneOutageIsOneProblemInAnyBuild(t *testing.T) {
+func TestOneOutageIsOneProblem(t *testing.T) {
 	now := time.Now()
 	f := func(cause status.Endpoint, want string) {
 		t.Helper()
@@ -72,11 +72,8 @@ func TestOneOutageIsOneProblemInAnyBuild(t *testing.T) {
 			fleet.Nodes = append(fleet.Nodes, received)
 		}
 
-		for range 2 {
-			if got := formatRows(listProblems(&fleet)); got != want {
-				t.Errorf("got %q; want %q", got, want)
-			}
-			fleet.Nodes[2].Details = nil
+		if got := formatRows(listProblems(&fleet)); got != want {
+			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 
@@ -207,8 +204,8 @@ func TestHealthyFleetHasEmptyListsInJSON(t *testing.T) {
 }
 
 func TestOrderOfProblemsDoesNotDependOnTheirNodes(t *testing.T) {
-	x := NewHealthProblem("x", "unhealthy", "first", time.Time{})
-	y := NewHealthProblem("y", "unhealthy", "second", time.Time{})
+	x := describeCondition(condition.Condition{Code: condition.ComponentUnhealthy, Component: "x", Detail: "first"})
+	y := describeCondition(condition.Condition{Code: condition.ComponentUnhealthy, Component: "y", Detail: "second"})
 	f := Fleet{Nodes: []Node{{Name: "a", Details: []NodeProblem{y}}, {Name: "b", Details: []NodeProblem{y, x}}}}
 	checkRows(t, f, "warning [b] first; warning [a b] second")
 }

@@ -13,7 +13,7 @@ import (
 // Proposals are rules for the largest metric families.
 type Proposals struct {
 	Families []volume.Family `json:"families"`
-	Silent   []Silent        `json:"silent"` // their series are not counted; it includes older versions
+	Silent   []Silent        `json:"silent"` // their series are not counted
 }
 
 // A proposer proposes rules for the fleet in two rounds of requests. The first finds the largest

@@ -33,7 +33,6 @@ func (q Query) compile() (matcher, error) {
 	if m.labels, err = selector.ParseForTargets(q.Matchers); err != nil {
 		return matcher{}, err
 	}
-	m.Matchers = m.labels.String() // for peers of older versions
 
 	switch q.Health {
 	case "", status.Unknown, status.Up, status.Down:

@@ -121,7 +121,6 @@ func (e *outageExchange) announceRecoveries(ctx context.Context, scanTargets fun
 			pause = max(cacheTTL, recoveryScanFactor*time.Since(start))
 		}
 
-		// An older build rejects the request, and learns of the recoveries from its next poll.
 		for batch := range slices.Chunk(e.outages.takeUnannounced(), maxRecoveriesPerRequest) {
 			peers := e.readers.filter(e.poller.listLivePeers())
 			req := request{Want: wantRecovered, Recoveries: batch}

@@ -30,7 +30,7 @@ type Config struct {
 	Cluster string                 // name of the cluster
 	View    *cell.Cell[owner.View] // determines the owner of each target
 
-	Describe   func() Node   // this node; Targets and Events are filled in by the Reporter
+	Describe   func() Node   // this node; the Reporter sets Targets, Events, Problems and Notes
 	ConfigHash func() string // of the running configuration
 	Targets    func() []status.Target
 
@@ -287,13 +287,12 @@ func (r *Reporter) addProblems(n *Node, now time.Time) {
 	delivery := listDeliveryProblems(n, now)
 	r.delays.setStarts(delivery)
 
-	n.Conditions = slices.Concat(n.Conditions, parseNotes(n.Notes))
 	n.Conditions = mergeDiskFaults(n.Conditions, n.Queues)
 	n.Conditions = r.logs.splitLogFaults(n.Conditions)
 	summaries, notes := summariseConditions(n, now)
 	n.Notes = notes
 
-	described := slices.Concat(summaries, n.Details, parseProblems(n.Problems, n.Queues, now))
+	described := slices.Concat(summaries, n.Details)
 	n.Details = slices.Concat(
 		dropRedundantProblems(described, n.Queues, now),
 		r.losses.listSkipProblems(n, now),
@@ -304,7 +303,12 @@ func (r *Reporter) addProblems(n *Node, now time.Time) {
 	)
 
 	n.Findings = slices.Concat(n.Findings, r.losses.listDiscarded(n, now))
-	n.Problems = formatProblems(n.Findings, n.Details)
+
+	// The findings come first, because 0.6.0 skips them by their number.
+	n.Problems = nonNil(describeFindings(n.Findings))
+	for _, p := range n.Details {
+		n.Problems = append(n.Problems, p.Text)
+	}
 }
 
 // Fleet returns the status of all nodes and the results derived from it. It takes as long as the
@@ -362,7 +366,8 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	judgeLostNodes(&f)
 	r.configDiffs.addTo(&f)
 
-	f.addToVerdict(listProblems(&f, r.duplicates.listProblems()...)...)
+	others := slices.Concat(r.duplicates.listProblems(), f.ListOutdatedProblems())
+	f.addToVerdict(listProblems(&f, others...)...)
 	return f
 }
 

@@ -96,6 +96,7 @@ var rules = map[condition.Code]rule{
 	condition.ConfigDrift:        {SeverityWarning, AboutCluster, runbookDrift, nil},
 	condition.NodeGone:           {SeverityWarning, AboutCluster, runbookDeadNode, nil},
 	condition.NodeSilent:         {SeverityWarning, AboutCluster, runbookSilent, nil},
+	condition.NodeOutdated:       {SeverityWarning, AboutCluster, runbookOutdated, nil},
 	condition.NodeFault:          {SeverityWarning, AboutCluster, runbookNodeFault, nil},
 	condition.DiskFailing:        {SeverityWarning, AboutCluster, runbookDisk, nil},
 	condition.NodeWithdrawn:      {SeverityWarning, AboutCluster, runbookMembership, nil},

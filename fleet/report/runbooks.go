@@ -19,6 +19,7 @@ const (
 	runbookMultiplyOwned    = "runbooks#divvytargetsmultiplyowned"
 	runbookNodeFault        = "runbooks#divvyclusternodefault"
 	runbookNodesDisagree    = "runbooks#divvynodesdisagree"
+	runbookOutdated         = "runbooks#a-node-is-too-old"
 	runbookPeerRejected     = "runbooks#a-peer-is-rejected"
 	runbookReadLag          = "runbooks#reading-logs-is-behind"
 	runbookRemark           = "runbooks#a-component-has-a-remark"

@@ -104,8 +104,8 @@ func (e *briefExchange) isSurveyor() bool {
 	return isFirst || now.Before(e.standInUntil.Load())
 }
 
-// findCheck returns the latest check of the whole cluster. If the surveyor is silent or runs an older
-// build, this node stands in.
+// findCheck returns the latest check of the whole cluster. If no surveyor responds with one, this node
+// stands in.
 func (r *Reporter) findCheck(polled pollResult[Node]) checkResult {
 	own := r.lastCheck.Load()
 	if own.scope == smallCluster {
@@ -175,7 +175,7 @@ func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
 			}
 		}
 
-		if i > 0 && s.value.Overview != nil {
+		if i > 0 {
 			for component, p := range s.value.Overview.Peaks {
 				add(component, peakCount{Count: p.Count, Hops: p.Hops + 1})
 			}

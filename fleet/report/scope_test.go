@@ -180,8 +180,7 @@ func (tc *testCluster) findDetectionLimit() time.Duration {
 	return 3 * interval
 }
 
-// An older build does not report the result of its comparison.
-func TestANodeThatIsAskedStandsInForAnOlderSurveyor(t *testing.T) {
+func TestANodeThatIsAskedStandsInForASurveyorWithoutAResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 20)
 		h := w.nodes["n002"]

@@ -1,10 +1,7 @@
 package report
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -18,7 +15,7 @@ type Signals struct {
 	Signals []accounting.Signal `json:"signals"`
 	Silent  []Silent            `json:"silent"`
 
-	// WithoutHistory names the nodes of an older version. They count in all figures but the history.
+	// WithoutHistory is always empty. It is a documented field of the API.
 	WithoutHistory []string `json:"withoutHistory"`
 }
 
@@ -40,17 +37,10 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 
 	var parts [][]accounting.Signal
 	var sizes []clusterSize
-	older := []string{}
 	for _, response := range polled.responses {
-		part := response.value.Signals
-		if response.value.isOlder {
-			part = accounting.SumSignals(response.value.balances, q.End, r.isRelay)
-			older = append(older, response.node)
-		}
-		parts = append(parts, part)
+		parts = append(parts, response.value.Signals)
 		sizes = append(sizes, response.value.Sizes...)
 	}
-	slices.Sort(older)
 
 	// A large cluster relies on the copies of the neighbours, which take less memory.
 	if len(peers) <= maxSmallPeers {
@@ -70,7 +60,7 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 		Window:         q.Window,
 		Signals:        sums,
 		Silent:         nonNil(polled.silent),
-		WithoutHistory: older,
+		WithoutHistory: []string{},
 	}
 }
 
@@ -110,27 +100,11 @@ func (r *Reporter) countAbandoned() (parts []accounting.Signal) {
 
 func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cfg.IsRelay(id) }
 
-// nodeSignals is the response to a request for balances by signal. An older node ignores
-// request.BySignal, and responds with the balances of its components.
+// nodeSignals is the response to a request for balances by signal.
 type nodeSignals struct {
 	Signals []accounting.Signal `json:"signals"`
 	Sizes   []clusterSize       `json:"sizes"` // of the intervals in which the node served
 
-	// Versions up to 0.4.0 lack these fields.
 	Since  time.Time     `json:"since,omitzero"`   // the start of the history
 	Copies []historyCopy `json:"copies,omitempty"` // from departed processes
-
-	isOlder  bool
-	balances []accounting.Balance // of an older node
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (n *nodeSignals) UnmarshalJSON(data []byte) error {
-	if !bytes.HasPrefix(data, []byte("{")) {
-		n.isOlder = true
-		return json.Unmarshal(data, &n.balances)
-	}
-
-	type fields nodeSignals
-	return json.Unmarshal(data, (*fields)(n))
 }

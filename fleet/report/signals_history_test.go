@@ -23,6 +23,7 @@ type steadyCluster struct {
 // restart replaces the process of a node.
 func (c steadyCluster) restart(name string, history []byte) {
 	ledger := accounting.NewLedger()
+	ledger.SetRole(accounting.RoleSource)
 	c.ledgers[name] = ledger
 
 	n := c.nodes[name]

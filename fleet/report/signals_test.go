@@ -1,23 +1,20 @@
 package report
 
 import (
-	"context"
-	"encoding/json"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Node c is an older version, and node d is frozen.
+// Node d is frozen.
 func TestSignalsAreSummedOverNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, "a", "b", "c", "d")
 		ledger := accounting.NewLedger()
+		ledger.SetRole(accounting.RoleSource)
 		for _, n := range tc.nodes {
 			n.cfg.Balances = func(q accounting.Query) []accounting.Balance {
 				return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
@@ -26,13 +23,6 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 		tc.nodes["d"].stopped.Store(true)
 
 		asked := tc.nodes["a"]
-		asked.cfg.Ask = func(ctx context.Context, node string, body []byte) ([]byte, error) {
-			if node == "c" {
-				return json.Marshal(tc.nodes[node].listBalances(accounting.Query{}))
-			}
-			return asked.send(ctx, node, body)
-		}
-
 		for range 2 * time.Hour / accounting.RecordEvery {
 			time.Sleep(accounting.RecordEvery)
 			ledger.AddForwarded(accounting.Lines, 50, nil)
@@ -41,7 +31,7 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 		time.Sleep(2 * time.Second)
 
 		got := asked.Signals(t.Context())
-		if got.Nodes != 3 || len(got.Silent) != 1 || !cmp.Equal(got.WithoutHistory, []string{"c"}) {
+		if got.Nodes != 3 || len(got.Silent) != 1 || len(got.WithoutHistory) > 0 {
 			t.Fatalf("%d nodes, silent %v, without history %v", got.Nodes, got.Silent, got.WithoutHistory)
 		}
 
@@ -53,8 +43,8 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 			t.Errorf("the history covers %s", span)
 		}
 		for _, p := range lines.History {
-			if p.In != 20 {
-				t.Errorf("%g lines/s at %s; want 20", p.In, p.At)
+			if p.In != 30 {
+				t.Errorf("%g lines/s at %s; want 30", p.In, p.At)
 			}
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
 )
 
@@ -16,9 +15,6 @@ func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []
 	if err != nil {
 		return nil, nil, err
 	}
-
-	matchers, _ := selector.Parse(req.Selector)
-	req.Selector = matchers.String() // for peers of older versions
 
 	polled := pollAll(ctx, r.poller, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
 	return slices.Concat(polled.values()...), polled.silent, nil

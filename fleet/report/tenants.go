@@ -26,7 +26,7 @@ func summariseFailingTenants(f *status.FailingTenants) string {
 }
 
 func summariseTenantError(t status.TenantFailure) string {
-	return summariseFailure(upgradeFailure(t.Failure, t.Err))
+	return summariseFailure(completeFailure(t.Failure, t.Err))
 }
 
 // formatFailingTenants describes f, and names that many tenants.

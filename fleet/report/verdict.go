@@ -25,7 +25,8 @@ func (f *Fleet) addToVerdict(list ...Problem) {
 }
 
 // listProblems returns the problems and notes of a fleet by severity, and within one severity the newest first.
-func listProblems(f *Fleet, duplicates ...Problem) []Problem {
+// It includes others, which the caller has found.
+func listProblems(f *Fleet, others ...Problem) []Problem {
 	absences := mergeBacklogProblems(listAbsenceProblems(f), f.Backlogs)
 	markLosses(absences, f.Backlogs)
 	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f), f)
@@ -36,7 +37,7 @@ func listProblems(f *Fleet, duplicates ...Problem) []Problem {
 
 	all := slices.Concat(
 		listCoverageProblems(f),
-		duplicates,
+		others,
 		absences,
 		listTargetProblems(f.Nodes),
 		ofNodes,

@@ -26,6 +26,7 @@ func (tn *testNode) scrape(n int) {
 		t.Health, t.Scrape = status.Up, status.Scrape{Slot: time.Now(), At: time.Now(), Duration: time.Millisecond}
 		if i < n {
 			t.Health, t.Err = status.Down, "connection refused"
+			t.Cause = t.Err
 		}
 	}
 }
@@ -287,9 +288,9 @@ func TestFailingReceiverIsOneProblem(t *testing.T) {
 			h.mu.Lock()
 			since := time.Now().Add(time.Duration(-10-i) * time.Second)
 			h.node.Queues = []status.Endpoint{{Component: "prometheus.remote_write.x", URL: "http://r/push", FailingSince: since, Err: "404 Not Found"}}
-			h.node.Problems = []string{
-				"prometheus.remote_write.x is unhealthy: endpoint 1: the receiver has accepted no samples since 10:00:00 UTC; they wait on disk: 404 Not Found",
-				"prometheus.remote_write.y is unhealthy: endpoint 1: cannot write to /data: no space left",
+			h.node.Conditions = []condition.Condition{
+				{Code: condition.WriterBlocked, Component: "prometheus.remote_write.x", Detail: "the receiver has accepted no samples"},
+				{Code: condition.ComponentUnhealthy, Component: "prometheus.remote_write.y", Detail: "cannot write to /data: no space left"},
 			}
 			h.mu.Unlock()
 		}

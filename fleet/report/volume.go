@@ -27,12 +27,9 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 		return Volume{}, err
 	}
 
-	// A peer of an older version would respond to a metric name with an empty report.
-	matchers, _ := selector.Parse(q.Selector)
-	q.Selector = matchers.String()
-
 	var proposals *Proposals
 	if q.Propose {
+		matchers, _ := selector.Parse(q.Selector)
 		proposals = r.proposer.proposeRules(ctx, q, matchers)
 	}
 

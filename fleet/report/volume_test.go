@@ -14,9 +14,9 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
-func TestProposalsNameNodesOfOlderVersions(t *testing.T) {
+func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTestCluster(t, "a", "b", "old")
+		w := newTestCluster(t, "a", "b", "failing")
 		for name, node := range w.nodes {
 			table := wire.NewTable(1)
 			for i := range 20 {
@@ -31,10 +31,7 @@ func TestProposalsNameNodesOfOlderVersions(t *testing.T) {
 		a.poller.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
 			var req request
 			_ = json.Unmarshal(body, &req)
-			if req.Volume.Selector != `{__name__="a_total"}` {
-				t.Errorf("an older version cannot parse the selector %s", req.Volume.Selector)
-			}
-			if peer == "old" && req.Want != wantVolume {
+			if peer == "failing" && req.Want != wantVolume {
 				body = []byte(`{"want": "unknown"}`)
 			}
 			return a.send(ctx, peer, body)
@@ -48,7 +45,7 @@ func TestProposalsNameNodesOfOlderVersions(t *testing.T) {
 		if family.Series != 40 || family.Proposals[0].After != 2 || family.Proposals[1].After != 20 {
 			t.Errorf("got %+v; want 2 and 20 of 40 series", family)
 		}
-		if silent := got.Proposals.Silent; len(silent) != 1 || silent[0].Name != "old" {
+		if silent := got.Proposals.Silent; len(silent) != 1 || silent[0].Name != "failing" {
 			t.Errorf("the silent nodes are %+v", silent)
 		}
 	})

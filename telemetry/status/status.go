@@ -146,7 +146,7 @@ type Endpoint struct {
 
 	// LastFailure is the latest response that was no success. Unlike Err, it stays while other data is accepted.
 	LastFailure string            `json:"lastFailure,omitempty"`
-	Failure     condition.Failure `json:"failure,omitzero"` // the same as a value; zero from an older build
+	Failure     condition.Failure `json:"failure,omitzero"` // the same as a value
 
 	// Rejections has the recent reasons for which the receiver has rejected items. A Subject is a key of
 	// Dropped, and a Count is a number of responses.

@@ -23,5 +23,5 @@ type TenantFailure struct {
 	Err  string `json:"error"`
 
 	Since   time.Time         `json:"since,omitzero"`
-	Failure condition.Failure `json:"failure,omitzero"` // Err as a value; zero from an older build
+	Failure condition.Failure `json:"failure,omitzero"` // Err as a value
 }

@@ -130,10 +130,6 @@ func (row componentRow) matchesFilters(l pageURL) bool {
 	}
 
 	health := l.Get("health")
-	if health == "failing" || health == "exited" { // in links from released versions
-		health = unhealthyState
-	}
-
 	matchesHealth := health == "" || health == row.State
 	matchesModule := l.Get("module") == "" || l.Get("module") == row.Module
 	return matchesHealth && matchesModule

@@ -134,10 +134,3 @@ func sortTiles(nodes []nodeView, problems []report.Problem) {
 	}
 	slices.SortFunc(nodes, func(a, b nodeView) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) })
 }
-
-// isOldComponentsURL reports whether r requests the start page with a parameter of the component list.
-// Links from released versions have this form.
-func isOldComponentsURL(r *http.Request, prefix string) bool {
-	parameters := []string{"q", "health", "module", "sort", "offset"}
-	return r.URL.Path == prefix+"/" && slices.ContainsFunc(parameters, r.URL.Query().Has)
-}

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -64,15 +63,6 @@ func TestDeadNodeHasARow(t *testing.T) {
 			t.Errorf("%s lists the dead node %d times", path, n)
 		}
 	}
-}
-
-func TestOldLinksLeadToComponents(t *testing.T) {
-	u := partsUI(t, "/x")
-	w := getPage(u, "/x/?health=failing&q=part")
-	if w.Code != http.StatusFound {
-		t.Fatalf("status %d", w.Code)
-	}
-	checkInOrder(t, getPage(u, w.Header().Get("Location")).Body.String(), `id="row-test.part.two"`)
 }
 
 func TestComponentsWithLossesComeFirst(t *testing.T) {

@@ -140,10 +140,6 @@ func (u *UI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	if isOldComponentsURL(r, u.cfg.Prefix) {
-		http.Redirect(w, r, u.cfg.Prefix+"/components?"+r.URL.RawQuery, http.StatusFound)
-		return
-	}
 	u.mux.ServeHTTP(w, r)
 }
 

@@ -168,8 +168,7 @@ func awaitData(f report.Fleet, j judgement) string {
 // toleratesEndpoint reports whether a tolerated problem is about the delivery of a writer to a URL.
 func (j judgement) toleratesEndpoint(id, url string) bool {
 	return j.tolerates(func(p report.Problem) bool {
-		isSameURL := p.Endpoint == url || p.Code == "" // an older build names none
-		return p.About == report.AboutDelivery && p.Component == id && isSameURL
+		return p.About == report.AboutDelivery && p.Component == id && p.Endpoint == url
 	})
 }
 

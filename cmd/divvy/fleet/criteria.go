@@ -135,10 +135,10 @@ func (c criteria) describeBlindSpot(f report.Fleet) string {
 	switch {
 	case c.baseline.Cluster != f.Cluster:
 		return fmt.Sprintf("the baseline is of the cluster %q, and this is %q", c.baseline.Cluster, f.Cluster)
-	case !baseline.HasRates(c.baseline) || !baseline.HasRates(&f):
-		return "rates are not compared, because a node runs or ran version 0.4.0 or older"
-	case c.baseline.ListJobs() == nil || f.ListJobs() == nil:
-		return "jobs are not compared, because a node runs or ran version 0.5.0"
+	case !baseline.HasRates(c.baseline):
+		return "rates are not compared, because the baseline has a node of version 0.4.0 or older"
+	case c.baseline.ListJobs() == nil:
+		return "jobs are not compared, because the baseline has a node of version 0.5.0"
 	case slices.ContainsFunc(c.baseline.Problems, isRejection):
 		return "a receiver rejected data before the change; it names one error of each request, so others may go unnoticed"
 	case len(uncompared) > 0:

@@ -89,16 +89,13 @@ var wholeEntry = regexp.MustCompile(`^(\d+) (-?\d+) ` + labelsPattern + ` ` + la
 const maskMarker = "(redacted)"
 
 func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) error {
-	isSkipOfOlderNode := item.Outcome == tap.Notice && strings.Contains(item.Text, "too fast") // 0.5.0 lacks Skipped
 	switch {
-	case item.Skipped > 0, isSkipOfOlderNode:
+	case item.Skipped > 0:
 		return nil // the sample is only smaller
 	case item.Outcome == tap.Notice:
 		return errors.New(item.Text)
 	case strings.Contains(item.Text, maskMarker):
 		return errors.New("it masks secrets in some items, so a rule may treat the real ones differently; use divvy try")
-	case source.IsOTLP && !strings.HasPrefix(item.Text, "{"):
-		return errors.New("its version cannot sample OTLP requests; upgrade it")
 	case source.IsOTLP:
 		sample.Requests = append(sample.Requests, sandbox.Request{Tapped: time.Now().UnixNano(), JSON: item.Text})
 		return nil
@@ -116,7 +113,7 @@ func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) erro
 func parseWholeEntry(text string) (sandbox.Line, error) {
 	match := wholeEntry.FindStringSubmatch(text)
 	if match == nil {
-		return sandbox.Line{}, errors.New("its version cannot sample whole lines; upgrade it")
+		return sandbox.Line{}, errors.New("read a sampled line: unknown format")
 	}
 
 	tapped, tappedErr := strconv.ParseInt(match[1], 10, 64)

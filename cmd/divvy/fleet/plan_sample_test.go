@@ -36,7 +36,7 @@ func TestSampleRejectsAlteredItems(t *testing.T) {
 	}
 	f(`15 12 {job="a"} {} "GET /?token=(redacted)"`, false, "masks secrets")
 	f(`{"resourceSpans":[{"schemaUrl":"/?token=(redacted)"}]}`, true, "masks secrets")
-	f(`2026-01-02T03:04:05Z {job="a"} text`, false, "upgrade it")
+	f(`2026-01-02T03:04:05Z {job="a"} text`, false, "unknown format")
 }
 
 func TestSkippedItemsOnlyMakeTheSampleSmaller(t *testing.T) {
@@ -51,6 +51,5 @@ func TestSkippedItemsOnlyMakeTheSampleSmaller(t *testing.T) {
 	}
 
 	f(tap.Item{Text: "any wording", Skipped: 3}, false)
-	f(tap.Item{Text: "3 items came too fast to be shown; use a selector or --sample"}, false) // from 0.5.0
 	f(tap.Item{Text: "its items are missing: no response"}, true)
 }

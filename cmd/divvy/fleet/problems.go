@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -14,19 +15,17 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
-// listProblems returns the problems of a fleet. An older node reports only their texts.
+// listProblems returns the problems of a fleet. It adds the one about outdated nodes, which a node
+// does not report if it runs 0.6.0 or is outdated itself.
 func listProblems(f report.Fleet) []report.Problem {
-	if len(f.Problems) > 0 {
+	isOutdated := func(p report.Problem) bool { return p.Code == condition.NodeOutdated }
+	if slices.ContainsFunc(f.Problems, isOutdated) {
 		return f.Problems
 	}
-
-	var problems []report.Problem
-	for _, text := range f.Verdict {
-		problems = append(problems, report.Problem{Text: text})
-	}
-	return problems
+	return slices.Concat(f.Problems, f.ListOutdatedProblems())
 }
 
 // showProblems prints a row for each problem.

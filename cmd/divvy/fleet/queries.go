@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net/http"
 	"os"
 	"slices"
 
@@ -84,16 +83,13 @@ func (o queryOptions) readAcceptances() ([]queries.Acceptance, error) {
 	return list, nil
 }
 
-// fetchShapes returns the shapes of all series if the state has only a sample. An older node has none.
+// fetchShapes returns the shapes of all series if the state has only a sample.
 func (s *session) fetchShapes(ctx context.Context, running plan.State) (shapes report.Shapes, err error) {
 	if !running.IsSampled() {
 		return shapes, nil
 	}
 
 	_, err = s.client.getJSON(ctx, apiRequest{path: "plan-shapes"}, &shapes)
-	if status, ok := errors.AsType[*statusError](err); ok && status.status == http.StatusNotFound {
-		return shapes, nil
-	}
 	return shapes, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,9 +24,6 @@ import (
 // reductionTimeout replaces the default of --timeout. It exceeds a node's wait for the surveys of its peers.
 const reductionTimeout = 30 * time.Second
 
-// errNoSurvey is the error for a node of version 0.4.0 or older.
-var errNoSurvey = errors.New("the node runs an older version, which does not list all metrics")
-
 // reduceSeries runs divvy fleet volume --queries. largest requests the proposals for the largest metrics.
 func (s *session) reduceSeries(ctx context.Context, largest apiRequest, o volumeOptions) error {
 	output := rulesFile(o.outputPath)
@@ -41,7 +37,7 @@ func (s *session) reduceSeries(ctx context.Context, largest apiRequest, o volume
 
 	surveyor := surveyor{client: s.client, query: volume.SurveyQuery{Selector: largest.params.Get("l"), Component: o.Component}}
 	result, err := surveyor.propose(ctx, set)
-	if isLimited := errors.Is(err, errNoSurvey) || errors.Is(err, reduce.ErrSelector); isLimited && output == "" {
+	if errors.Is(err, reduce.ErrSelector) && output == "" {
 		fmt.Fprintf(s.Err, "The rules cover only the largest metrics, because %s.\n", err)
 		return s.proposeRules(ctx, largest, set)
 	}
@@ -170,11 +166,6 @@ func (s *surveyor) requestSurvey(ctx context.Context, removals []volume.Removal)
 		Silent []report.Silent
 	}
 	_, err = s.client.getJSON(ctx, apiRequest{path: "volume-survey", body: body}, &response)
-	failure, ok := errors.AsType[*statusError](err)
-	if ok && (failure.status == http.StatusNotFound || failure.status == http.StatusMethodNotAllowed) {
-		return volume.Survey{}, errNoSurvey
-	}
-
 	for _, node := range response.Silent {
 		if !slices.ContainsFunc(s.silent, func(other report.Silent) bool { return other.Name == node.Name }) {
 			s.silent = append(s.silent, node)

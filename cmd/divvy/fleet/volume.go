@@ -115,12 +115,8 @@ func (s *session) proposeRules(ctx context.Context, req apiRequest, set *queries
 		return err
 	case s.json && set == nil:
 		return s.writeRawBody(resp)
-	case v.Proposals == nil && set != nil:
-		return errors.New("the node runs an older version, which proposes no rules; name another with --addr")
 	case v.Proposals == nil:
-		s.newPrinter().printLine("The node runs an older version, which proposes only rules that drop data.")
-		showVolume(s.newPrinter(), v, true)
-		return nil
+		return errors.New("the response has no proposals")
 	}
 
 	byFamily, err := listProposedRules(v.Proposals.Families, set)

@@ -19,7 +19,7 @@ func newSettledFleet() report.Fleet {
 	start := now.Add(-time.Hour)
 	for _, name := range []string{"a", "b"} {
 		config := report.Configuration{Hash: "old", Loaded: start}
-		f.Nodes = append(f.Nodes, report.Node{Name: name, Stage: "serving", From: start, Config: config})
+		f.Nodes = append(f.Nodes, report.Node{Name: name, Stage: "serving", From: start, Config: config, Jobs: []report.Job{}})
 	}
 	return f
 }
@@ -41,7 +41,8 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 	f("the cluster to have 3 members", func(f *report.Fleet, _ *report.Node) { f.Quorum.Needed = 3 })
 	f("b to load a valid configuration", func(_ *report.Fleet, b *report.Node) { b.Config.Err = "syntax" })
 	f("b to load a valid configuration", func(_ *report.Fleet, b *report.Node) { b.Config = report.Configuration{} })
-	f("1 problem to end (cluster)", func(f *report.Fleet, _ *report.Node) { f.Verdict = []string{"c died"} })
+	f("1 problem to end (cluster)", func(f *report.Fleet, _ *report.Node) { f.Problems = []report.Problem{{Text: "c died"}} })
+	f("1 problem to end (cluster)", func(_ *report.Fleet, b *report.Node) { b.Jobs = nil }) // it is outdated
 	f(settling, func(_ *report.Fleet, b *report.Node) { b.Config.Loaded = now })
 	f(settling, func(_ *report.Fleet, b *report.Node) { b.From = now })
 	f("a to run the configuration new", func(_ *report.Fleet, b *report.Node) {

@@ -86,7 +86,7 @@ type Config struct {
 // A Peer is a live node.
 type Peer struct {
 	Name  string
-	Lends bool // its build supports loans
+	Lends bool // it supports loans, unlike a node of Alloy
 }
 
 const (

@@ -46,11 +46,9 @@ func describeUnfit(reports []loadReport, busy []string, now time.Time) string {
 		if h.Starved && !slices.Contains(busy, h.Name) {
 			return h.Name + " is short of CPU time"
 		}
-		if h.Lists == nil || first.Lists == nil {
-			continue
-		}
 
-		all := maps.Clone(first.Lists)
+		all := map[string]listDigest{}
+		maps.Copy(all, first.Lists)
 		maps.Copy(all, h.Lists)
 		for _, id := range slices.Sorted(maps.Keys(all)) {
 			a, b := first.Lists[id], h.Lists[id]

@@ -40,7 +40,6 @@ func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
 	f(differs, func(c *Config) { c.Census = newCensus(2, time.Minute) })
 	f(differs, func(c *Config) { c.Census = func() []status.Census { return nil } })
 	f("", func(c *Config) { c.Census = newCensus(2, 2*time.Second) }) // discovery changes all the time
-	f("", func(c *Config) { c.Census = nil })                         // an older build
 }
 
 func TestANodeThatIsShortOfCPUTimeOnlyGivesTargetsAway(t *testing.T) {

@@ -29,7 +29,7 @@ type peerRequest struct {
 	Leave []owner.Key `json:"leave,omitempty"` // tokens that other nodes receive within its arcs
 	Busy  []string    `json:"busy,omitempty"`  // see balance.Advice
 
-	// The tokens with a zone, which older builds do not support.
+	// The tokens with a zone. Take and Leave have the others.
 	TakeZoned  []owner.Token `json:"takeZoned,omitempty"`
 	LeaveZoned []owner.Token `json:"leaveZoned,omitempty"`
 }

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,16 +16,16 @@ import (
 // A loadReport is a node's response to a request for its load.
 type loadReport struct {
 	Name     string                `json:"-"`
-	Mode     Mode                  `json:"mode"`               // "": an older build
+	Mode     Mode                  `json:"mode"`
 	View     uint64                `json:"view,string"`        // digest
 	Config   string                `json:"config"`             // hash
 	Capacity int64                 `json:"capacity"`           // bytes of memory; 0: there is no limit
 	Used     int64                 `json:"used"`               // bytes of memory in use; 0: not known
-	Pressure float64               `json:"pressure,omitempty"` // see Config.Pressure; 0: no limit, or an older build
+	Pressure float64               `json:"pressure,omitempty"` // see Config.Pressure; 0: there is no limit
 	Behind   time.Duration         `json:"behind,omitempty"`   // see Config.Behind
 	Fault    string                `json:"fault,omitempty"`    // see Config.Fault
 	Starved  bool                  `json:"starved,omitempty"`  // see Config.IsStarved
-	Lists    map[string]listDigest `json:"lists"`              // by component; nil: an older build
+	Lists    map[string]listDigest `json:"lists"`              // by component
 	Zone     string                `json:"zone,omitempty"`     // as in balance.Node
 	Load     balance.Load          `json:"load"`
 	Arcs     []balance.Arc         `json:"arcs,omitempty"`
@@ -229,7 +228,7 @@ func describeDisagreement(reports []loadReport) string {
 			return fmt.Sprintf("%s and %s do not see the same cluster", reports[0].Name, h.Name)
 		case h.Config != reports[0].Config:
 			return fmt.Sprintf("%s and %s run different configurations", reports[0].Name, h.Name)
-		case reports[0].Mode == On && cmp.Or(h.Mode, On) != On:
+		case reports[0].Mode == On && h.Mode != On:
 			return fmt.Sprintf("%s runs with --cluster.balance=%s", h.Name, h.Mode)
 		}
 	}

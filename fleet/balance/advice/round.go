@@ -132,7 +132,7 @@ func hasOverflow(view owner.View, now time.Time) bool {
 func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, unsettled []string, wait time.Duration) {
 	for _, p := range a.cfg.Peers() {
 		if !p.Lends {
-			reason = p.Name + " does not support loans: it runs an older version, or other software"
+			reason = p.Name + " does not support loans: it runs other software"
 			return reason, nil, a.cfg.Interval
 		}
 	}

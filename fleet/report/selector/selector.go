@@ -31,7 +31,7 @@ func (s Selector) Matches(set labels.Labels) bool {
 }
 
 // String returns the selector in braces, or "" if it is empty. It writes a metric name as a matcher
-// of __name__, which nodes of all versions parse.
+// of __name__.
 func (s Selector) String() string {
 	if len(s) == 0 {
 		return ""

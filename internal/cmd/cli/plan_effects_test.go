@@ -288,23 +288,6 @@ func TestPlanSeesMissingClustering(t *testing.T) {
 	f("", "wasShared:true,duplicates:false", block, "")
 }
 
-func TestPlanOfAnOlderNode(t *testing.T) {
-	fleet := newPlannedFleet(t, plannedConfig)
-	fleet.state.Checksums = nil
-	fleet.state.Nodes = 0
-	for i := range fleet.state.Components {
-		c := &fleet.state.Components[i]
-		c.External = nil
-		c.Tenants = nil
-		c.Clustering = nil
-	}
-
-	fleet.check("", `destinations:\[\].*notComputed:\[\]`)
-	fleet.check("series queries", `\(cluster\),series:3`, `"prod"`, `"production"`)
-	fleet.check("series queries", "possibly in a secret", "token-1", "token-2")
-	fleet.check("always", "wasShared:true", "enabled = true", "enabled = false")
-}
-
 func TestPlanIgnoresItemsInTransit(t *testing.T) {
 	fleet := newPlannedFleet(t, plannedConfig)
 	f := func(want string, q status.Endpoint) {

@@ -50,7 +50,7 @@ func (m *clusterMember) askComponent(ctx context.Context, node, id string, reque
 // decodeComponentResponse returns component.ErrNoComponent only if the response proves it.
 func decodeComponentResponse(response []byte, err error) ([]byte, error) {
 	switch {
-	case errors.Is(err, member.ErrUnknownKind): // an older version
+	case errors.Is(err, member.ErrUnknownKind): // a node of Alloy
 		return nil, component.ErrNoComponent
 	case err != nil:
 		return nil, err

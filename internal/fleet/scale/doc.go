@@ -14,7 +14,7 @@
 // One node polls the others four times a minute, and sends them its result. There is no election: a
 // serving node polls unless a node with an earlier name has done so recently. Each response has the
 // last signal of its node, so the next node to poll continues from it. The poll is separate from
-// that of package advice, which pauses, can be turned off, and may run on an older build.
+// that of package advice, which pauses and can be turned off.
 //
 // Invariant: the signal does not fall while a node has a backlog, is silent, does not serve or is
 // full, nor for three minutes after a join or an unexpected departure. It falls by one at a time.

@@ -104,7 +104,7 @@ func listServing(view owner.View, now time.Time) (names []string, digest uint64)
 }
 
 // pollPeers sends s to the peers, and returns their reports in the same order. The report of a
-// silent node or an older build is nil.
+// silent node is nil.
 func (m *Monitor) pollPeers(ctx context.Context, peers []string, s signal) []*report {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -28,8 +28,12 @@ func TestDeadEndNeedsAnIdleWriterOfItsSignal(t *testing.T) {
 		for _, id := range slices.Sorted(maps.Keys(components)) {
 			s := declared[id]
 			s.ID = id
+			role := RoleProcessor
+			if s.Exit != "" || id == "otelcol.exporter.otlp.w" {
+				role = RoleWriter
+			}
 			s.Ledger = NewLedger()
-			s.Ledger.SetRole(Balance{Component: id}.findRole())
+			s.Ledger.SetRole(role)
 			s.Ledger.Add(components[id])
 			stations = append(stations, s)
 		}

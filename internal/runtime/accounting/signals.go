@@ -66,7 +66,7 @@ func SumSignals(balances []Balance, end time.Time, isRelay func(id string) bool)
 
 	var parts []Signal
 	for _, b := range balances {
-		r := b.findRole()
+		r := b.Role
 		if r == RoleExporter {
 			continue
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func newBalance(id string, unit Unit, c Counts) Balance {
-	return Balance{Component: id, Totals: []Account{{Unit: unit, Counts: c}}}
+func newBalance(id string, role Role, unit Unit, c Counts) Balance {
+	return Balance{Component: id, Role: role, Totals: []Account{{Unit: unit, Counts: c}}}
 }
 
 func TestSignalsCountEachItemOnce(t *testing.T) {
@@ -32,41 +32,41 @@ func TestSignalsCountEachItemOnce(t *testing.T) {
 	}
 
 	f("a chain through OTLP", totals{Samples: {In: 100, Delivered: 70, Dropped: 20, Lost: 10}}, []Balance{
-		newBalance("prometheus.scrape.a", Samples, Counts{Out: 100}),
-		newBalance("prometheus.scrape.a", Scrapes, Counts{Out: 1, Failed: 1}),
-		newBalance("module.a/prometheus.relabel.a", Samples, Counts{Out: 80, Dropped: 20}),
-		newBalance("otelcol.receiver.prometheus.a", DataPoints, Counts{Out: 80}),
-		newBalance("otelcol.exporter.otlp.a", DataPoints, Counts{Out: 70, Failed: 10}),
+		newBalance("prometheus.scrape.a", RoleSource, Samples, Counts{Out: 100}),
+		newBalance("prometheus.scrape.a", RoleSource, Scrapes, Counts{Out: 1, Failed: 1}),
+		newBalance("module.a/prometheus.relabel.a", RoleProcessor, Samples, Counts{Out: 80, Dropped: 20}),
+		newBalance("otelcol.receiver.prometheus.a", RoleConverter, DataPoints, Counts{Out: 80}),
+		newBalance("otelcol.exporter.otlp.a", RoleWriter, DataPoints, Counts{Out: 70, Failed: 10}),
 	})
 	f("spans become samples", totals{Spans: {In: 50}, Samples: {Delivered: 7}}, []Balance{
-		newBalance("otelcol.receiver.otlp.a", Spans, Counts{Out: 50}),
-		newBalance("otelcol.connector.spanmetrics.a", Spans, Counts{Out: 50, Merged: 50}),
-		newBalance("otelcol.exporter.prometheus.a", DataPoints, Counts{Out: 2, Merged: 2}),
-		newBalance("otelcol.exporter.prometheus.a", Samples, Counts{Out: 7, Created: 7}),
-		newBalance("prometheus.remote_write.a", Samples, Counts{Out: 7}),
+		newBalance("otelcol.receiver.otlp.a", RoleSource, Spans, Counts{Out: 50}),
+		newBalance("otelcol.connector.spanmetrics.a", RoleProcessor, Spans, Counts{Out: 50, Merged: 50}),
+		newBalance("otelcol.exporter.prometheus.a", RoleConverter, DataPoints, Counts{Out: 2, Merged: 2}),
+		newBalance("otelcol.exporter.prometheus.a", RoleConverter, Samples, Counts{Out: 7, Created: 7}),
+		newBalance("prometheus.remote_write.a", RoleWriter, Samples, Counts{Out: 7}),
 	})
 	f("returned lines are read again", totals{Lines: {In: 5, Delivered: 5}}, []Balance{
-		newBalance("loki.source.file.a", Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
-		newBalance("loki.write.a", Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
+		newBalance("loki.source.file.a", RoleSource, Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
+		newBalance("loki.write.a", RoleWriter, Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
 	})
 	f("refused spans are not sent again", totals{Spans: {In: 4, Lost: 4}}, []Balance{
-		newBalance("otelcol.receiver.otlp.a", Spans, Counts{Failed: 4, Returned: 4, Refused: 4}),
-		newBalance("otelcol.processor.filter.a", Spans, Counts{Failed: 4}),
+		newBalance("otelcol.receiver.otlp.a", RoleSource, Spans, Counts{Failed: 4, Returned: 4, Refused: 4}),
+		newBalance("otelcol.processor.filter.a", RoleProcessor, Spans, Counts{Failed: 4}),
 	})
 	f("a returned profile is not fetched again", totals{Profiles: {In: 3, Lost: 3}}, []Balance{
-		newBalance("pyroscope.scrape.a", Profiles, Counts{Failed: 3, Returned: 3}),
-		newBalance("pyroscope.write.a", Profiles, Counts{Failed: 3, Returned: 3}),
+		newBalance("pyroscope.scrape.a", RoleSampler, Profiles, Counts{Failed: 3, Returned: 3}),
+		newBalance("pyroscope.write.a", RoleWriter, Profiles, Counts{Failed: 3, Returned: 3}),
 	})
 	f("spans are routed to a peer", totals{Spans: {In: 40, Delivered: 40}}, []Balance{
-		newBalance("otelcol.receiver.otlp.front", Spans, Counts{Out: 40}),
-		newBalance("otelcol.exporter.loadbalancing.peers", Spans, Counts{Out: 40}),
+		newBalance("otelcol.receiver.otlp.front", RoleSource, Spans, Counts{Out: 40}),
+		newBalance("otelcol.exporter.loadbalancing.peers", RoleWriter, Spans, Counts{Out: 40}),
 	}, []Balance{
-		newBalance("otelcol.receiver.otlp.back", Spans, Counts{Out: 40}),
-		newBalance("otelcol.exporter.otlp.a", Spans, Counts{Out: 40}),
+		newBalance("otelcol.receiver.otlp.back", RoleSource, Spans, Counts{Out: 40}),
+		newBalance("otelcol.exporter.otlp.a", RoleWriter, Spans, Counts{Out: 40}),
 	})
 	f("no signal is in use", totals{}, []Balance{
-		newBalance("prometheus.exporter.statsd.a", Lines, Counts{Out: 9, Merged: 9, Failed: 1}),
-		newBalance("loki.write.a", Lines, Counts{}),
+		newBalance("prometheus.exporter.statsd.a", RoleExporter, Lines, Counts{Out: 9, Merged: 9, Failed: 1}),
+		newBalance("loki.write.a", RoleWriter, Lines, Counts{}),
 	})
 }
 
@@ -89,7 +89,7 @@ func TestItemsAtADeadEndAreInTheSum(t *testing.T) {
 	l.AddForwarded(LogRecords, 390, nil)
 
 	balances := []Balance{
-		newBalance("loki.source.file.a", Lines, Counts{Out: 1000}),
+		newBalance("loki.source.file.a", RoleSource, Lines, Counts{Out: 1000}),
 		l.Report("loki.process.a", Query{}, time.Now()),
 	}
 	got := SumSignals(balances, time.Now(), nil)[0]
@@ -106,6 +106,7 @@ func TestItemsAtADeadEndAreInTheSum(t *testing.T) {
 func TestLastPointShowsAnOutageInFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLedger()
+		l.SetRole(RoleSource)
 		simulate(l, 5*time.Minute+10*time.Second, func(time.Duration) { l.AddForwarded(Lines, 50, nil) })
 		simulate(l, ShortInterval, func(time.Duration) {})
 

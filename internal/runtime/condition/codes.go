@@ -47,6 +47,7 @@ const (
 const (
 	NodeGone           Code = "node-gone"
 	NodeSilent         Code = "node-silent"
+	NodeOutdated       Code = "node-outdated"
 	NodeFault          Code = "node-fault"
 	NodeWithdrawn      Code = "node-withdrawn"
 	CPUShortage        Code = "cpu-shortage"

@@ -26,7 +26,7 @@ type Aggregation struct {
 	Function aggregation.Function `json:"function,omitempty"`
 	Preview  bool                 `json:"preview,omitempty"`
 	Interval time.Duration        `json:"interval"`
-	Delay    time.Duration        `json:"delay,omitempty"` // 0 from older versions
+	Delay    time.Duration        `json:"delay,omitempty"`
 
 	canonical string // Match in a uniform layout; set by indexAggregations
 }
@@ -65,9 +65,8 @@ func (a Aggregation) takesSame(b Aggregation) bool {
 
 func (a Aggregation) equals(b Aggregation) bool {
 	hasSameLabels := slices.Equal(slices.Sorted(slices.Values(a.Without)), slices.Sorted(slices.Values(b.Without)))
-	hasSameDelay := a.Delay == b.Delay || min(a.Delay, b.Delay) == 0
 	hasSameOutput := hasSameLabels && a.Preview == b.Preview && a.Interval == b.Interval
-	return a.takesSame(b) && hasSameOutput && hasSameDelay
+	return a.takesSame(b) && hasSameOutput && a.Delay == b.Delay
 }
 
 // A placedAggregation is a rule of the new configuration.

@@ -35,9 +35,6 @@ func (r QueryReport) Passes() bool {
 	return !slices.ContainsFunc(r.Checks, func(c QueryCheck) bool { return !c.Preview && !c.Verdict.Passes() })
 }
 
-// silenceNote begins the note about a silent node, which is all that older versions send and read.
-const silenceNote = "The series of node "
-
 // SetSilent records the nodes that have not responded.
 func (s *State) SetSilent(nodes []report.Silent) {
 	s.Silent = append([]report.Silent{}, nodes...)
@@ -46,12 +43,8 @@ func (s *State) SetSilent(nodes []report.Silent) {
 
 // describeSilent returns a sentence for each node that has not responded.
 func (s State) describeSilent() (reasons []string) {
-	if s.Silent == nil {
-		return slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return !strings.HasPrefix(note, silenceNote) })
-	}
-
 	for _, n := range s.Silent {
-		reasons = append(reasons, silenceNote+n.Name+" are missing: "+n.Reason+".")
+		reasons = append(reasons, "The series of node "+n.Name+" are missing: "+n.Reason+".")
 	}
 	return reasons
 }
@@ -114,8 +107,7 @@ func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shape
 func listMissingSeries(running State, shapes report.Shapes) (reasons []string) {
 	reasons = running.describeSilent()
 	if running.IsSampled() && !shapes.IsComplete {
-		reasons = append(reasons, "The sample of series may lack some metrics: "+
-			"a node has not listed all of them, or runs an older version.")
+		reasons = append(reasons, "The sample of series may lack some metrics: a node has not listed all of them.")
 	}
 	return reasons
 }

@@ -29,10 +29,6 @@ func (c *Component) isClustered() bool { return c.Clustering != nil && *c.Cluste
 // findUnshared sets p.Unshared.
 func (p *Plan) findUnshared(running State) {
 	inCluster := running.Nodes > 1
-	if running.Nodes == 0 { // an older version
-		inCluster = slices.ContainsFunc(running.Components, func(c Component) bool { return c.isClustered() })
-	}
-
 	after := p.router.after
 	for _, id := range slices.Sorted(maps.Keys(after)) {
 		c := after[id]

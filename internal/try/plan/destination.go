@@ -118,7 +118,7 @@ func (p *Plan) compareDestinations(after graph) {
 
 // alignDestinations makes the values of both configurations comparable. The baseline supplies those
 // that the node does not report, and unchanged expressions get the node's values.
-func (p *Plan) alignDestinations(running, next Model) {
+func (p *Plan) alignDestinations(next Model) {
 	var baseline graph
 	if next.Baseline != nil {
 		baseline = next.Baseline.buildGraph()
@@ -133,7 +133,6 @@ func (p *Plan) alignDestinations(running, next Model) {
 
 		local := baseline[old.ID]
 		hasBaseline := local != nil && !local.isUnknown
-		isOlderNode := running.Checksums == nil
 		if hasBaseline {
 			old.targetSettings = local.targetSettings
 			old.scrapeInterval = local.scrapeInterval
@@ -141,14 +140,9 @@ func (p *Plan) alignDestinations(running, next Model) {
 		if !hasBaseline || c.isUnknown {
 			c.targetSettings = old.targetSettings
 		}
-		if hasBaseline && isOlderNode {
-			old.External = local.External
-			old.Tenants = local.Tenants
-			old.Clustering = local.Clustering
-		}
 
 		switch {
-		case c.isUnknown, isOlderNode && !hasBaseline:
+		case c.isUnknown:
 			c.External = old.External
 			c.Tenants = old.Tenants
 			c.lacksLabels = true

@@ -195,7 +195,7 @@ var maskedString = regexp.MustCompile("[\"`]\\*")
 func (p *Plan) checkReplay(next Model, source string) error {
 	before, after := p.router.before, p.router.after
 	if next.Baseline == nil {
-		return errors.New("the running configuration cannot be evaluated here, or the node is older; use divvy try")
+		return errors.New("the running configuration cannot be evaluated here; use divvy try")
 	}
 	if after[source] == nil && p.findSuccessor(source) != "" {
 		return errors.New("another source replaces it; use divvy try")

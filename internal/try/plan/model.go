@@ -68,12 +68,10 @@ type Model struct {
 	Components []Component      `json:"components"` // in dependency order
 	Notes      []string         `json:"notes"`      // about missing input
 
-	// Fingerprints covers at least the instances of modules, whose strings Text masks. It is nil from
-	// older versions.
+	// Fingerprints covers at least the instances of modules, whose strings Text masks.
 	Fingerprints map[string]string `json:"fingerprints,omitempty"`
 
-	// Checksums covers the masked values of each top-level block that has any. It is nil from older
-	// versions, which report no external labels, tenants or clustering blocks either.
+	// Checksums covers the masked values of each top-level block that has any.
 	Checksums map[string]string `json:"checksums"`
 
 	// TimedTargets has the job and instance of the running targets that set their own timestamps.
@@ -92,11 +90,11 @@ type Model struct {
 type State struct {
 	Model
 	Node   string            `json:"node"`
-	Nodes  int               `json:"nodes"`  // 0 from older versions
+	Nodes  int               `json:"nodes"`
 	Queues []status.Endpoint `json:"queues"` // of all nodes
 	Series []volume.Sample   `json:"series"` // of all nodes
 
-	Silent          []report.Silent `json:"silent"` // the nodes whose series are missing; nil from older versions
+	Silent          []report.Silent `json:"silent"` // the nodes whose series are missing
 	SharesDiscovery bool            `json:"sharesDiscovery,omitempty"`
 }
 
@@ -111,10 +109,10 @@ type Component struct {
 	Fetched   sandbox.Fetched    `json:"fetched,omitzero"`
 	Targets   []telemetry.Target `json:"targets,omitempty"` // scraped or read by the component
 
-	// OutputUnits has the units that an output block sends to each of ForwardTo. It is nil from older versions.
+	// OutputUnits has the units that an output block sends to each of ForwardTo.
 	OutputUnits map[string][]string `json:"outputUnits,omitempty"`
 
-	// JobIntervals has the distinct scrape intervals of its targets, by job. It is nil from older versions.
+	// JobIntervals has the distinct scrape intervals of its targets, by job.
 	JobIntervals map[string][]time.Duration `json:"jobIntervals,omitempty"`
 
 	// OtherIntervals has those of the targets of monitors, and of targets that only other nodes discover.

@@ -119,7 +119,7 @@ func Compare(running State, next Model) Plan {
 	after.inheritIntervals()
 	p.findChangedModules(running.Model, next)
 
-	p.alignDestinations(running.Model, next)
+	p.alignDestinations(next)
 	p.keepHostValues(before, after, next)
 	p.fillGaps(before, after)
 	p.noteUnpredictable()

@@ -47,17 +47,7 @@ func (p *Plan) checkSecrets(running, next Model) {
 		}
 
 		old, sum := running.Checksums[oldID], next.Checksums[id]
-		if sum == "" {
-			continue
-		}
-
-		// An older node has only a hash of the whole block.
-		difference := "a secret"
-		if running.Checksums == nil && c != nil && c.predecessor != nil {
-			old, sum = c.predecessor.Fingerprint, c.Fingerprint
-			difference = "its text, and possibly in a secret"
-		}
-		if old == "" || old == sum {
+		if old == "" || sum == "" || old == sum {
 			continue
 		}
 
@@ -74,8 +64,8 @@ func (p *Plan) checkSecrets(running, next Model) {
 		}
 
 		masked := slices.DeleteFunc(listAttributes("", block), func(e edit) bool { return !maskedValue.MatchString(e.after) })
-		p.addUncomputed(id, units, "%s differs in %s (%s), whose effect is not computed; try the change on one node first.",
-			id, difference, joinPaths(masked))
+		p.addUncomputed(id, units, "%s differs in a secret (%s), whose effect is not computed; try the change on one node first.",
+			id, joinPaths(masked))
 	}
 }
 
