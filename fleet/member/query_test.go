@@ -68,7 +68,6 @@ func TestQueriesReachTheirHandler(t *testing.T) {
 	}
 }
 
-// An older version responds like one without a handler.
 func TestOnlyAMissingHandlerIsAnUnknownKind(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")

@@ -8,7 +8,7 @@ import (
 )
 
 // A node that cannot do its work steps aside: its window ends at an announced time, and its
-// incarnation continues. The window is stored in Entry.Former, so older builds also apply its end.
+// incarnation continues. The window is stored in Entry.Former.
 //
 //	Serving ── StepAside ──► SteppingAside ── time ──► Aside ── Return ──► Joining ──► Serving
 //	   ▲                           │

@@ -84,7 +84,7 @@ func (r *Roster) Contact(now time.Time) Contact { return r.contact.summarize(now
 func (r *Roster) RecordRequest(now time.Time) { r.contact.requestAt = now }
 
 // sendHeartbeats replaces the lifelines that peers cannot open to this node. Each message is a
-// proof of life, also for older builds, and its response carries the peer's changes.
+// proof of life, and its response carries the peer's changes.
 func (r *Roster) sendHeartbeats(now time.Time) {
 	if !r.contact.awaitsRequest() || r.lifecycle.stage == Left {
 		return

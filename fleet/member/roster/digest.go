@@ -30,11 +30,6 @@ func (t *table) makeDigest(now time.Time) cachedDigest {
 	var sum xxhash.Digest
 	sum.Reset()
 
-	// Older builds hash Seq alone, so this node does the same while one is alive.
-	hasOlderBuild := slices.ContainsFunc(t.peers, func(p *peerState) bool {
-		return !p.supportsLoans() && !p.hasDeparted(now)
-	})
-
 	var buf [64]byte
 	add := func(e *Entry) {
 		// Nodes expire departed entries at different times, and a new node may never receive them.
@@ -49,9 +44,7 @@ func (t *table) makeDigest(now time.Time) cachedDigest {
 		b = append(b, 0xFF)
 		b = binary.BigEndian.AppendUint64(b, uint64(e.Instance))
 		b = binary.BigEndian.AppendUint32(b, e.Seq)
-		if !hasOlderBuild {
-			b = binary.BigEndian.AppendUint32(b, e.Loans.Seq)
-		}
+		b = binary.BigEndian.AppendUint32(b, e.Loans.Seq)
 		sum.Write(b)
 	}
 

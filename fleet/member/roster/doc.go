@@ -37,8 +37,8 @@
 //
 // A crash is not announced. A node keeps a lifeline, a stream of pulses, to each peer that it
 // watches. In a cluster of up to 16 nodes, it watches every peer. In a larger one it watches the
-// next 12 in the order of the names' hashes, and the next one by name, because older builds watch
-// only by name. If all 12 fall silent, it also watches a third of the cluster for 10 seconds.
+// next 12 in the order of the names' hashes, and the next one by name. If all 12 fall silent, it
+// also watches a third of the cluster for 10 seconds.
 //
 // A node becomes suspect when its lifeline is silent, when its lifeline breaks and redialling is
 // refused, or when the gossip declares it dead. It is marked down once another peer, if there is

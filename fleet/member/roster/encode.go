@@ -42,8 +42,8 @@ const (
 )
 
 // EncodeMetadata encodes e as gossip metadata. It omits the name and address, which the gossip
-// carries itself. It replaces the loans by the initial empty list, which only shows that the build
-// supports loans.
+// carries itself. It replaces the loans by the initial empty list, from which a peer of 0.6.0
+// concludes that the build supports loans.
 func EncodeMetadata(e Entry) []byte {
 	e.Name = ""
 	e.Addr = ""
@@ -87,7 +87,7 @@ func appendEntry(b []byte, e Entry) []byte {
 
 	for _, l := range e.Loans.List {
 		number := protowire.Number(13)
-		if l.Zone != "" { // older builds would apply it to all targets
+		if l.Zone != "" {
 			number = 18
 		}
 		b = protowire.AppendBytes(protowire.AppendTag(b, number, protowire.BytesType), appendLoan(nil, l))

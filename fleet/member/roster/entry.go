@@ -40,15 +40,14 @@ type Entry struct {
 	DownAt   time.Time // the last proof of life that the reporting node had, less storeLag
 
 	// IsUnconfirmed is set if the reporter of the death could reach no witness, and may have been
-	// cut off itself. Older builds pass entries on without it.
+	// cut off itself.
 	IsUnconfirmed bool
 
 	// Former holds the windows that have ended or were cancelled, the latest first: the node was
 	// fenced, or moved its From. They let all nodes agree on the owner of a past slot.
 	Former [maxFormer]Window
 
-	// Aside is the reason why the node ends Former[0] and has no From. Older builds pass entries
-	// on without it.
+	// Aside is the reason why the node ends Former[0] and has no From.
 	Aside Fault
 
 	Loans Loans
@@ -57,20 +56,18 @@ type Entry struct {
 	Zone    string
 	Config  uint64 // hash of its configuration
 
-	// Older builds pass entries on without the fields below.
 	Features Features
 	Host     owner.Key    // see owner.HostKey
 	Sharing  owner.Period // the latest period in which it shares discovery; see owner.Member
 }
 
-// Features are the abilities of a node's build. Older builds pass entries on without them, so an
-// instance has all features that any of its entries had.
+// Features are the abilities of a node's build.
 type Features uint64
 
 // The features.
 const (
 	FetchKeys    Features = 1 << iota // it can place targets by owner.Spot.Fetch
-	Places                            // it supports owner.Spot.Place, and announces when it shares discovery
+	Places                            // it supports owner.Spot.Place; only peers of 0.6.0 read this
 	ZoneLocality                      // it runs with owner.LocalityZone
 	HostLocality                      // it runs with owner.LocalityHost
 )
@@ -90,19 +87,17 @@ func (f Features) locality() owner.Locality {
 	return owner.LocalityOff
 }
 
-// mergeExtensions merges the fields that older builds omit from b, an entry of the same instance.
-// It reports whether the receiver has changed.
+// mergeExtensions merges the fields whose order does not depend on Seq from b, an entry of the same
+// instance. It reports whether the receiver has changed.
 func (e *Entry) mergeExtensions(b *Entry) bool {
 	loans := latestLoans(e.Loans, b.Loans)
 	sharing := latestPeriod(e.Sharing, b.Sharing)
-	features := e.Features | b.Features
 	host := cmp.Or(e.Host, b.Host)
 	hasNewTimes := loans.supersedes(e.Loans) || sharing != e.Sharing
-	isChanged := hasNewTimes || features != e.Features || host != e.Host
+	isChanged := hasNewTimes || host != e.Host
 
 	e.Loans = loans
 	e.Sharing = sharing
-	e.Features = features
 	e.Host = host
 	return isChanged
 }

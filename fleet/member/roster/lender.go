@@ -20,7 +20,7 @@ type lender struct {
 func (ln *lender) lendTokens(now, effective time.Time, acquire, release []owner.Token) Reply {
 	effective = truncateMillis(effective)
 	switch {
-	case len(ln.table.listLoanUnaware()) > 0 || ln.table.peers.hasSuspects(now):
+	case len(ln.table.foreign) > 0 || ln.table.peers.hasSuspects(now):
 		return Unfit
 	case !ln.table.self.Loans.pendingTime(now).IsZero():
 		return Busy
@@ -98,19 +98,18 @@ func (ln *lender) cancelUnackedLoans(now time.Time) {
 	ln.outbox.announceLoans(now, list)
 }
 
-// endVoidLoans permanently ends the loans that are void because of a node without support for
-// loans, before that node expires from the View.
+// endVoidLoans permanently ends the loans that are void because of a foreign node,
+// before that node expires from the View.
 func (ln *lender) endVoidLoans(now time.Time) {
 	if len(ln.table.self.Loans.List) == 0 {
 		return
 	}
 
-	unaware := ln.table.listLoanUnaware()
 	changed := false
 	list := slices.Clone(ln.table.self.Loans.List)
 	for i := range list {
 		l := &list[i]
-		end := findVoidTime(*l, unaware)
+		end := ln.table.findVoidTime(*l)
 		isVoid := !end.IsZero() && !now.Before(end)
 		endsLater := l.Until.IsZero() || l.Until.After(end)
 		if isVoid && endsLater {

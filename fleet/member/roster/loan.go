@@ -8,16 +8,15 @@ import (
 
 // Loans are the tokens that an incarnation holds in addition to the ones derived from its name.
 // They have their own Seq, because an Entry may arrive without them: the gossip has no room for the
-// list, and older builds drop unknown fields when they relay an entry. So the later of two Loans
-// wins, regardless of the rest of their entries.
+// list. So the later of two Loans wins, regardless of the rest of their entries.
 //
 //	announced ──► From ──held──► Until ──► over, kept until the next change
 //	    └── cancelled: a peer did not acknowledge it in time
 //
-// A node without support for loans serves by the ring alone. From its From on, all earlier loans
-// are void on all nodes, and their holders end them permanently.
+// A foreign node does not support loans, and serves by the ring alone. From its From on, all
+// earlier loans are void on all nodes, and their holders end them permanently.
 type Loans struct {
-	Seq  uint32 // of the Entry when List last changed; 0: the build does not support loans
+	Seq  uint32 // of the Entry when List last changed; never 0, which means no support to 0.6.0
 	List []Loan // is replaced, never modified
 }
 
@@ -52,14 +51,8 @@ func latestLoans(a, b Loans) Loans {
 	return a
 }
 
-// supersedes reports whether l is later than other, or more complete: older builds pass a list on
-// without the loans that have a zone.
-func (l Loans) supersedes(other Loans) bool {
-	if l.Seq != other.Seq {
-		return l.Seq > other.Seq
-	}
-	return len(l.List) > len(other.List)
-}
+// supersedes reports whether l is later than other.
+func (l Loans) supersedes(other Loans) bool { return l.Seq > other.Seq }
 
 // pendingTime returns the effective time of the announced change, or zero if there is none.
 func (l Loans) pendingTime(now time.Time) (effective time.Time) {
@@ -73,15 +66,13 @@ func (l Loans) pendingTime(now time.Time) (effective time.Time) {
 	return effective
 }
 
-func (e *Entry) supportsLoans() bool { return e.Loans.Seq > 0 }
-
 // Loans returns the loans of all incarnations, as in the View. A loan ends at the latest when its
-// holder does, or when a node without support for loans starts to serve.
+// holder does, or when a foreign node starts to serve.
 func (r *Roster) Loans() []owner.Loan { return r.table.listLoans() }
 
-// findVoidTime returns the time from which the unaware members make l void, or zero if they do not.
-func findVoidTime(l Loan, unaware []owner.Member) (from time.Time) {
-	for _, m := range unaware {
+// findVoidTime returns the time from which the foreign nodes make l void, or zero if they do not.
+func (t *table) findVoidTime(l Loan) (from time.Time) {
+	for _, m := range t.foreign {
 		if both := maxTime(l.From, m.From); m.Until.IsZero() || both.Before(m.Until) {
 			from = minNonZeroTime(from, both)
 		}
@@ -99,7 +90,7 @@ const (
 	Busy                 // another change is pending
 	Full                 // the node would have too many loans
 	Late                 // less than a lead is left
-	Unfit                // the node is not serving, suspects a peer, or has a peer without support for loans
+	Unfit                // the node is not serving, suspects a peer, or has a foreign peer
 )
 
 // String returns the name of the reply.
@@ -143,7 +134,7 @@ func (t *table) listInherited(from time.Time) (list []Loan) {
 	namesakes := t.peers.listNamed(t.cfg.Name)
 
 	// A new entry has loans with Seq 1. A higher one means that this incarnation has set its own.
-	if len(namesakes) == 0 || t.self.Loans.Seq > 1 || len(t.listLoanUnaware()) > 0 {
+	if len(namesakes) == 0 || t.self.Loans.Seq > 1 || len(t.foreign) > 0 {
 		return nil
 	}
 

@@ -90,11 +90,6 @@ func TestRejectedLoansHaveAReason(t *testing.T) {
 	busy := newLendingRoster()
 	f(Taken, busy, 30, 1)
 	f(Busy, busy, 31, 1)
-	old := newServingEntry("old")
-	old.Loans = Loans{}
-	beside := newLendingRoster()
-	beside.Learn(at(20), old)
-	f(Unfit, beside, 25, 1)
 	apart := newLendingRoster()
 	apart.Suspect(at(19.9), "a", idOf("a"))
 	f(Unfit, apart, 25, 1)
@@ -103,9 +98,8 @@ func TestRejectedLoansHaveAReason(t *testing.T) {
 	f(Unfit, alloy, 25, 1)
 }
 
-// Once a node without support for loans serves, all earlier loans are void, and each holder ends
-// its own.
-func TestLoansEndWhenALoanUnawareNodeServes(t *testing.T) {
+// Once a foreign node serves, all earlier loans are void, and each holder ends its own.
+func TestLoansEndWhenAForeignNodeServes(t *testing.T) {
 	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
 	others := newServingEntry("a")
@@ -113,33 +107,17 @@ func TestLoansEndWhenALoanUnawareNodeServes(t *testing.T) {
 	r.Learn(at(21), others)
 	r.run(20, 30, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.wantLoans(t, "1: me 25, 5: a 10")
-	old := newServingEntry("old")
-	old.Loans, old.From = Loans{}, at(40)
-	r.Learn(at(35), old)
+	r.run(30, 40, func(now time.Time) { r.receivePulses(now, "a", "b") })
+	r.SetForeign(at(40), "x", true)
 	r.wantLoans(t, "1: me 25..40, 5: a 10..40")
-	if l := r.Self().Loans.List[0]; !l.Until.IsZero() {
-		t.Errorf("it ends its loan %s early", at(40).Sub(l.Until))
-	}
-	r.run(35, 40, func(now time.Time) { r.receivePulses(now, "a", "b", "old"); r.receiveAcks(now, "a", "b", "old") })
+	r.run(40, 50, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	if l := r.Self().Loans.List[0]; !l.Until.Equal(at(40)) {
 		t.Errorf("its loan ends at %s", l.Until)
 	}
-	old.Seq, old.Until = 3, at(50)
-	r.Learn(at(45), old)
-	r.run(45, 120, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
+	r.SetForeign(at(50), "x", false)
+	r.run(50, 120, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.wantMembers(t, "a -3600, b -3600, me 5")
 	r.wantLoans(t, "1: me 25..40, 5: a 10") // a has to end its own
-}
-
-// An older build relays the entry of a departed incarnation without loans, although that
-// incarnation may have supported them.
-func TestAlreadyDepartedNodeDoesNotVoidLoans(t *testing.T) {
-	r := newLendingRoster()
-	r.Lend(at(20), at(25), []owner.Key{1}, nil)
-	gone := newServingEntry("gone")
-	gone.Loans, gone.Until = Loans{}, at(26)
-	r.Learn(at(27), gone)
-	r.wantLoans(t, "1: me 25")
 }
 
 func TestForgedLoansAreCorrected(t *testing.T) {

@@ -93,9 +93,6 @@ func (lc *lifecycle) chooseJoinLead(now time.Time) time.Duration {
 
 // Preview returns the View from which this node chooses the pods to watch. If the node does not
 // serve yet, the View has it as a member, with the loans that it would inherit.
-//
-// A living node of an older build is a member too, because it joins with an ordinary lead, which
-// is too short for listing all pods.
 func (r *Roster) Preview(now time.Time) owner.View {
 	view := r.table.currentView()
 	var added []owner.Member
@@ -114,12 +111,6 @@ func (r *Roster) Preview(now time.Time) owner.View {
 				Since:  l.Since,
 				Zone:   l.Zone,
 			})
-		}
-	}
-
-	for _, p := range r.table.peers {
-		if p.Features&Places == 0 && p.From.IsZero() && !p.hasDeparted(now) {
-			added = append(added, owner.Member{Name: p.Name, From: truncateMillis(now), Peer: true})
 		}
 	}
 

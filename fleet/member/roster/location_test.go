@@ -5,29 +5,11 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// relayByOlderBuild returns e without the fields that c98868d does not know.
-func relayByOlderBuild(t *testing.T, e Entry) Entry {
-	var kept []byte
-	for rest := appendEntry(nil, e); len(rest) > 0; {
-		number, _, size := protowire.ConsumeField(rest)
-		if number <= 14 {
-			kept = append(kept, rest[:size]...)
-		}
-		rest = rest[size:]
-	}
-	relayed, err := decodeEntry(kept)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return relayed
-}
-
-func TestLocationSurvivesARelayByAnOlderBuild(t *testing.T) {
+func TestLocationAndLoansSurviveAnEntryFromTheGossip(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
 	e := Entry{
 		Name: "b", Addr: "b:1", Instance: NewInstance(now, 1), Seq: 3, From: now, Zone: "z", Host: owner.HostKey("h"),
@@ -35,11 +17,14 @@ func TestLocationSurvivesARelayByAnOlderBuild(t *testing.T) {
 		Loans: Loans{Seq: 3, List: []Loan{{At: 1, From: now, Since: now}, {At: 2, From: now, Since: now, Zone: "z"}}},
 	}
 	direct, err := decodeEntry(appendEntry(nil, e))
-	relayed := relayByOlderBuild(t, e)
-	if err != nil || len(relayed.Loans.List) != 1 {
-		t.Fatalf("%v; an older build sees the loans %v", err, relayed.Loans.List)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, order := range [][]Entry{{direct, relayed}, {relayed, direct}} {
+	gossiped, err := DecodeMetadata(EncodeMetadata(e), e.Name, e.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, order := range [][]Entry{{direct, gossiped}, {gossiped, direct}} {
 		r := New(Config{Name: "a", Instance: NewInstance(now, 2)})
 		r.Learn(now, order...)
 		if diff := cmp.Diff(e, r.Entries()[1]); diff != "" {

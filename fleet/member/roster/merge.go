@@ -65,8 +65,8 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 	}
 	p := r.table.peers[i]
 
-	// This precedes the comparison: the newer entry may have lost fields on its way through an older build.
-	isExtended := mergeOmittedFields(&p.Entry, &e)
+	// This precedes the comparison: the newer entry may come from the gossip, which omits the loans.
+	isExtended := mergeBothWays(&p.Entry, &e)
 	if isExtended {
 		r.table.changes++
 	}
@@ -95,22 +95,14 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 	return true
 }
 
-// mergeOmittedFields merges the fields that older builds leave out into both entries of one
-// incarnation. It reports whether stored has changed, apart from IsUnconfirmed.
-func mergeOmittedFields(stored, received *Entry) (isExtended bool) {
+// mergeBothWays merges the extensions and the confirmation of a death into both entries of
+// one incarnation. It reports whether stored has changed, apart from IsUnconfirmed.
+func mergeBothWays(stored, received *Entry) (isExtended bool) {
 	isExtended = stored.mergeExtensions(received)
 	received.mergeExtensions(stored)
-	if received.Seq != stored.Seq {
-		return isExtended
-	}
 
-	if received.Aside > stored.Aside {
-		stored.Aside = received.Aside
-		isExtended = true
-	}
-	received.Aside = stored.Aside
-
-	if received.Down && stored.Down { // one confirmation is enough
+	isSameDeath := received.Seq == stored.Seq && received.Down && stored.Down
+	if isSameDeath { // one confirmation is enough
 		stored.IsUnconfirmed = stored.IsUnconfirmed && received.IsUnconfirmed
 		received.IsUnconfirmed = stored.IsUnconfirmed
 	}

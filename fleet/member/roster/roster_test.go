@@ -139,14 +139,10 @@ func TestChangesOfForeignNodesApplyAtOnce(t *testing.T) {
 	r.wantMembers(t, "me 6, me 8..8") // the join moves forward, because no node serves
 }
 
-// relayEntry returns e as it arrives from its node (0), through the gossip (1), or through a build
-// without loans (2).
-func relayEntry(e Entry, way int) Entry {
-	switch way {
-	case 1:
+// relayEntry returns e as it arrives from its node, or through the gossip.
+func relayEntry(e Entry, isGossip bool) Entry {
+	if isGossip {
 		e.Loans = Loans{Seq: 1}
-	case 2:
-		e.Loans = Loans{}
 	}
 	return e
 }
@@ -168,7 +164,7 @@ func TestMergingIsIndependentOfOrder(t *testing.T) {
 			if rnd.IntN(3) == 0 {
 				e.Down, e.DownAt = true, at(float64(rnd.IntN(4)))
 			}
-			entries = append(entries, e, relayEntry(e, rnd.IntN(3)))
+			entries = append(entries, e, relayEntry(e, rnd.IntN(2) == 0))
 		}
 		var want []Entry
 		for range 5 {

@@ -199,10 +199,9 @@ func (t *table) listMembers() []owner.Member {
 // listLoans implements [Roster.Loans].
 func (t *table) listLoans() []owner.Loan {
 	var list []owner.Loan
-	unaware := t.listLoanUnaware()
 	add := func(e *Entry) {
 		for _, l := range e.Loans.List {
-			until := minNonZeroTime(minNonZeroTime(l.Until, e.endTime()), findVoidTime(l, unaware))
+			until := minNonZeroTime(minNonZeroTime(l.Until, e.endTime()), t.findVoidTime(l))
 			if until.IsZero() || until.After(l.From) {
 				list = append(list, owner.Loan{
 					At:     l.At,
@@ -223,24 +222,6 @@ func (t *table) listLoans() []owner.Loan {
 		if len(p.Loans.List) > 0 && !t.isOutranked(&p.Entry) {
 			add(&p.Entry)
 		}
-	}
-	return list
-}
-
-// listLoanUnaware returns the windows of the nodes that do not support loans. It skips incarnations
-// that had already ended when they were discovered, because a relay may have dropped their loans.
-// Any loans that they voided had been ended by then.
-func (t *table) listLoanUnaware() (list []owner.Member) {
-	for _, p := range t.peers {
-		end := p.endTime()
-		wasOver := !end.IsZero() && !p.discoveredAt.Before(end)
-		if !wasOver && !p.supportsLoans() && !t.isOutranked(&p.Entry) {
-			list = p.appendWindows(list)
-		}
-	}
-
-	for _, m := range t.foreign {
-		list = append(list, m)
 	}
 	return list
 }

@@ -12,8 +12,7 @@ import (
 //
 //   - Its successors in the order of the names' hashes. Hosts that fail together often have
 //     adjacent names, and the hash gives each of them watchers elsewhere.
-//   - Its successor by name. Released builds watch only successors by name, so in any mix of
-//     builds a node is watched at least by its predecessor by name.
+//   - Its successor by name, as peers of 0.6.0 do.
 //   - Other processes with its own name.
 const (
 	// maxSmallPeers must be at least hashSuccessors. Up to it, lifelines grow with the square of the nodes.
@@ -30,10 +29,6 @@ const (
 	// wideWatchSilence is the silence of all successors that starts a wide watch. It is also the time
 	// that the added peers get for their first pulse, which is sent at once.
 	wideWatchSilence = 1250 * time.Millisecond
-
-	// Released builds watch up to legacyMaxPeers peers, and beyond that legacySuccessors by name.
-	legacyMaxPeers   = 32
-	legacySuccessors = 8
 )
 
 // hashName returns the position of a name in the watch order. All builds must agree on it.
@@ -183,19 +178,26 @@ func (p *peerState) hasLifeline(now time.Time, maxSilence time.Duration) bool {
 	return !p.watchedSince.IsZero() && p.suspicion.since.IsZero() && now.Sub(p.seenAt) < maxSilence
 }
 
-// listWatchers returns the peers that watch this node if they run this build or a released one,
-// sorted by name. It leaves wide watches out.
+// listWatchers returns the peers that watch this node, sorted by name. It leaves wide watches out.
 func (w *watchList) listWatchers(now time.Time) []*peerState {
 	peers := w.table.peers.listAlive(now)
-	if len(peers) <= legacyMaxPeers {
+	if len(peers) <= maxSmallPeers {
 		return peers
 	}
 
 	byHash := orderByHash(w.cfg.Name, peers)[len(peers)-hashSuccessors:]
-	byName := orderByName(w.cfg.Name, peers)[len(peers)-legacySuccessors:]
-	// The processes with this node's name watch it too.
-	watchers := slices.Concat(byHash, byName, w.table.peers.listNamed(w.cfg.Name))
-	return slices.DeleteFunc(peers, func(p *peerState) bool { return !slices.Contains(watchers, p) })
+
+	var previousName string
+	for _, p := range orderByName(w.cfg.Name, peers) {
+		if p.Name != w.cfg.Name {
+			previousName = p.Name
+		}
+	}
+
+	return slices.DeleteFunc(peers, func(p *peerState) bool {
+		isByName := p.Name == previousName || p.Name == w.cfg.Name
+		return !isByName && !slices.Contains(byHash, p)
+	})
 }
 
 // orderByHash returns a copy of peers in the cyclic order of hashes that starts after the name self.

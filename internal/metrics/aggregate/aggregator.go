@@ -131,7 +131,7 @@ func (a *Aggregator) newRunName() string {
 		return ""
 	}
 
-	// The length of a name records the placement: see wire.Placement.NameRun.
+	// The length of a name records the placement: see wire.FindPlacement.
 	return strings.ToLower(rand.Text()[:9])
 }
 

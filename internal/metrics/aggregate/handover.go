@@ -17,7 +17,7 @@ import (
 //	the node's name, quoted   space   the identity of the state file   newline   see wire.EncodeFile
 //
 // Only one process may use it, once. The state file has another identity in a copy or a restored
-// backup, and after any process has saved its state, including one of release 0.4.0.
+// backup, and after any process has saved its state.
 
 func (s *storage) handoverName() string { return filepath.Join(filepath.Dir(s.name), "handover") }
 

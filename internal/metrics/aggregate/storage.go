@@ -108,7 +108,7 @@ func (r *runner) saveHandover() {
 	var parts, fallback []wire.Part
 	r.useNode(func(time.Time) {
 		parts = r.node.ListHandover()
-		fallback = r.node.ConvertForRollback(parts)
+		fallback = r.node.ListSaved()
 	})
 
 	if len(parts) == 0 {

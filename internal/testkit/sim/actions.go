@@ -1,10 +1,7 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/divvy-collector/divvy/fleet/member/roster"
-	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
 // performActions performs the roster's pending actions, and runs a round if the View has changed.
@@ -52,7 +49,7 @@ func (n *Node) performAction(a roster.Action) {
 		self.Loans = roster.Loans{Seq: 1} // as in EncodeMetadata
 		for _, p := range n.w.nodes {     // gossip reaches all nodes, with a delay
 			if p != n && p.alive && !n.w.faults.firewalled[p.Host] {
-				n.w.send(n, p, func() { p.mergeEntries(n, self) })
+				n.w.send(n, p, func() { p.roster.Learn(p.clock(), self) })
 			}
 		}
 	case roster.Depart:
@@ -69,34 +66,16 @@ func (n *Node) performAction(a roster.Action) {
 	}
 }
 
-// mergeEntries merges the entries that another node has sent. An old build neither receives nor
-// forwards loans and other newer fields.
-func (n *Node) mergeEntries(from *Node, entries ...roster.Entry) {
-	if n.old || from.old {
-		entries = slices.Clone(entries)
-		for i := range entries {
-			entries[i].Loans = roster.Loans{}
-			entries[i].Features = 0
-			entries[i].Aside = roster.NoFault
-			entries[i].Host = 0
-			entries[i].Sharing = owner.Period{}
-			entries[i].IsUnconfirmed = false
-		}
-	}
-
-	n.roster.Learn(n.clock(), entries...)
-}
-
 func (n *Node) sendEntries(to *Node, a roster.Action) {
 	sent := n.w.now
 	n.w.sendRequest(n, to, func() {
 		to.roster.Heard(to.clock(), n.Name, n.instance)
-		to.mergeEntries(n, a.Entries...)
+		to.roster.Learn(to.clock(), a.Entries...)
 
 		self := to.roster.Self()
 		p := to.makeResponsePulse()
 		n.w.send(to, n, func() {
-			n.mergeEntries(to, self)
+			n.roster.Learn(n.clock(), self)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
 			for _, e := range a.Entries {
 				if e.Instance == n.instance {

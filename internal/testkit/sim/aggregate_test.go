@@ -55,7 +55,6 @@ func newAggregation(seed uint64, standAside bool) *aggregation {
 		processes:   map[*Node]*aggregator{},
 		files:       map[string][]byte{},
 		handovers:   map[string][]byte{},
-		oldHosts:    map[string]bool{},
 		series:      map[string]int{},
 		descriptors: map[wire.GroupID]string{},
 		raw:         map[wire.GroupID]map[uint64][]timedValue{},
@@ -320,32 +319,6 @@ func playRestartedAggregation(seed uint64) string {
 	return cmp.Or(a.failure, a.checkTotals(end, tolerance), a.checkNoSpike(), a.checkBuckets(), a.checkMatches(), a.FindDelay())
 }
 
-// Some nodes are rolled back to release 0.4.0, and then upgraded again.
-func playRolledBackAggregation(seed uint64) string {
-	a := newAggregation(seed, false)
-	pods := a.startPods()
-	nodes := a.Alive()[:1+a.random.IntN(2)]
-
-	for _, isOld := range []bool{true, false} {
-		for _, first := range nodes {
-			a.churnPods(pods)
-			a.runUpTo(a.random, aggregateInterval)
-
-			n := a.Node(first.Host)
-			a.oldHosts[n.Host] = isOld
-			n.Leave()
-			a.restartWhenEnded(n)
-			a.Run(30 * time.Second)
-		}
-	}
-
-	end := a.settle()
-	if len(a.outputs) == len(a.raw) {
-		a.failf("the placement has not changed")
-	}
-	return cmp.Or(a.failure, a.checkTotals(end, 0), a.checkNoSpike(), a.checkBuckets(), a.checkMatches(), a.FindDelay())
-}
-
 func playFaultyAggregation(seed uint64) string {
 	a := newAggregation(seed, false)
 	a.requestLoss = 0.1
@@ -388,8 +361,4 @@ func TestAggregatesObeyTheirLaws(t *testing.T) {
 		playPlannedAggregation, playRestartedAggregation, playCrashedAggregation, playFaultyAggregation,
 	}
 	forEachSeed(t, long.Pick(80, 2000), func(seed uint64) string { return histories[seed%8](seed) }, 368, 933, 1112, 1658)
-}
-
-func TestAggregatesAreExactThroughARollbackAndAnUpgrade(t *testing.T) {
-	forEachSeed(t, long.Pick(8, 300), playRolledBackAggregation, 255)
 }

@@ -172,11 +172,11 @@ func (tw *twin) checkNoSpike() string {
 	return ""
 }
 
-// checkMatches checks the second part of law 5, for the runs that release 0.4.0 has no part in.
+// checkMatches checks the second part of law 5.
 func (tw *twin) checkMatches() string {
 	for id := range tw.outputs {
 		at := slices.IndexFunc(tw.ratios, func(r [2]wire.GroupID) bool { return r[0] == id.group })
-		if at < 0 || wire.FindPlacement(id.run) == wire.ByID {
+		if at < 0 {
 			continue
 		}
 

@@ -31,7 +31,6 @@ type aggregation struct {
 	processes   map[*Node]*aggregator
 	files       map[string][]byte // by host
 	handovers   map[string][]byte // by host, until a process uses it
-	oldHosts    map[string]bool   // their next process behaves like release 0.4.0
 	series      map[string]int    // the receiver's index of a shard's run
 	runs        int
 	failure     string // the first one
@@ -44,8 +43,7 @@ type aggregator struct {
 	node   *cluster.Node
 	inputs map[wire.Series]*cluster.Input
 
-	isOld      bool // see exchange
-	changes    int  // of the roster, when the node saw the View
+	changes    int // of the roster, when the node saw the View
 	stopBy     time.Time
 	hasStopped bool
 	lastWrite  time.Time
@@ -83,11 +81,9 @@ func (a *aggregation) startAggregator(n *Node) *aggregator {
 	})
 	p.node.SetTiming(aggregateInterval, aggregateDelay)
 
-	p.isOld = a.oldHosts[n.Host]
-
 	var err error
 	switch {
-	case a.handovers[n.Host] != nil && !p.isOld:
+	case a.handovers[n.Host] != nil:
 		err = p.node.Resume(n.clock(), a.handovers[n.Host])
 	case a.files[n.Host] != nil:
 		err = p.node.Restore(n.clock(), a.files[n.Host])
@@ -139,7 +135,7 @@ func (p *aggregator) advanceIfDue() {
 			p.tracef("%s stops the component", n.Name)
 			p.hasStopped = true
 			parts := p.node.ListHandover()
-			p.saveFile(p.node.ConvertForRollback(parts))
+			p.saveFile(p.node.ListSaved())
 			p.handovers[n.Host] = encodeFile(n.clock().UnixMilli(), parts)
 			return
 		}
@@ -245,24 +241,7 @@ func (p *aggregator) deliverRequest(node string, body []byte) ([]byte, error) {
 	}
 
 	defer to.advanceIfDue()
-	return p.exchange(to, body)
-}
-
-// exchange models release 0.4.0 as a node whose requests, in either direction, lose their hello. So it
-// and its peers place groups by ID. The tests in e2e run the real release.
-func (p *aggregator) exchange(to *aggregator, body []byte) ([]byte, error) {
-	if !p.isOld && !to.isOld {
-		return to.node.Receive(to.host.clock(), p.host.Name, body)
-	}
-
-	parts, _ := wire.DecodeRequest(body)
-	if placement, _ := wire.ParseHello(parts); placement != wire.ByID && len(parts) > 1 && to.isOld {
-		p.failf("%s sends parts that %s would count in the wrong shard", p.host.Name, to.host.Name)
-	}
-
-	response, err := to.node.Receive(to.host.clock(), p.host.Name, wire.AppendRequest(nil, parts[1:]))
-	verdicts, _ := wire.DecodeResponse(response, len(parts[1:]))
-	return wire.EncodeResponse(append([]wire.Verdict{wire.Rejected}, verdicts...)), err
+	return to.node.Receive(to.host.clock(), p.host.Name, body)
 }
 
 func (p *aggregator) findInput(series wire.Series) *cluster.Input {

@@ -119,9 +119,6 @@ func (m *monitor) runCheck(c aside.Check, addrs map[string]string) {
 		}
 
 		n.w.sendRequest(n, to, func() {
-			if to.old {
-				return
-			}
 			r := to.monitor.buildReport(probe)
 			n.w.send(to, n, func() {
 				reports[name] = r

@@ -20,9 +20,6 @@ func (w *World) changeLoansIn(rnd *rand.Rand, ahead time.Duration) (lending int)
 	serving := w.listServing()
 	for range 1 + rnd.IntN(len(serving)) {
 		n := serving[rnd.IntN(len(serving))]
-		if w.old[n.Name] {
-			continue
-		}
 		var take, giveUp []owner.Key
 		for range rnd.IntN(6) {
 			take = append(take, w.keys[rnd.IntN(len(w.keys))])
@@ -154,103 +151,27 @@ func TestPartsOfAPartitionLendAndFindOneViewAgain(t *testing.T) {
 	})
 }
 
-// A node without loan support joins, forwards entries of other nodes, and leaves or dies. No loan
-// applies while it serves, and none returns when its entry expires.
-func TestANodeWithoutLoanSupportEndsLoans(t *testing.T) {
-	forEachSeed(t, 30, func(seed uint64) string {
-		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(healthyConfig(seed))
-		w.old = map[string]bool{"old": true}
-		settled := w.startCluster(4)
-		for range 4 {
-			w.changeLoans(rnd)
-			w.runUpTo(rnd, 4*time.Second)
-		}
-		w.Start("old")
-		w.runUpTo(rnd, 12*time.Second)
-		w.Start("new") // so that some nodes learn of one through the other
-		for range 5 {
-			w.Run(3 * time.Second)
-			w.changeLoans(rnd)
-		}
-		if n := w.countLoans(); n > 0 {
-			return fmt.Sprintf("%d loans although a node does not support them", n)
-		}
-		kill := seed%2 == 0
-		if kill {
-			w.Node("old").Kill()
-		} else {
-			w.Node("old").Leave()
-		}
-		w.Run(100 * time.Second)
-		if w.countLoans() > 0 || w.changeLoans(rnd)+w.changeLoans(rnd) == 0 {
-			return "old loans have returned, or new ones are rejected"
-		}
-		w.Run(20 * time.Second)
-		if kill {
-			return w.checkCrashBounds(settled, 5*time.Second)
-		}
-		return w.checkExactlyOnce(settled)
-	})
-}
-
-// Two nodes receive each other's loans only through a third, which drops them if it has an old
-// build. Loans have the adviser's lead time.
+// Two nodes receive each other's loans only through a third. Loans have the adviser's lead time.
 func TestIndirectlyConnectedNodesMissAndDoubleNothing(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		t.Run(fmt.Sprintf("the third node is old: %t", old), func(t *testing.T) {
-			forEachSeed(t, 40, func(seed uint64) string {
-				rnd := rand.New(rand.NewPCG(seed, 9))
-				w := New(healthyConfig(seed))
-				w.old = map[string]bool{"node-1": old}
-				settled := w.startCluster(3)
-				w.Cut(func(a, b string) bool { return a != "node-1" && b != "node-1" && a != b })
-				for range 6 {
-					w.changeLoansIn(rnd, 10*time.Second)
-					w.runUpTo(rnd, 20*time.Second)
-				}
-				w.Run(11 * time.Second)
-				if failure := w.checkExactlyOnce(settled); failure != "" {
-					return "during the partition: " + failure
-				}
-				w.Cut(nil)
-				w.Run(20 * time.Second)
-				if lending := w.changeLoans(rnd) + w.changeLoans(rnd); !old && lending == 0 {
-					return "no loan was accepted after the partition"
-				}
-				w.Run(10 * time.Second)
-				return w.checkExactlyOnce(settled)
-			})
-		})
-	}
-}
-
-// Nodes are upgraded one by one from a build without loans, and acquire loans as soon as possible.
-func TestARollingUpgradeToLoansMissesAndDoublesNothing(t *testing.T) {
-	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
+	forEachSeed(t, 40, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(healthyConfig(seed))
-		w.old = map[string]bool{}
-		for i := range 4 {
-			w.old[nodeName(i)] = true
+		settled := w.startCluster(3)
+		w.Cut(func(a, b string) bool { return a != "node-1" && b != "node-1" && a != b })
+		for range 6 {
+			w.changeLoansIn(rnd, 10*time.Second)
+			w.runUpTo(rnd, 20*time.Second)
 		}
-		settled := w.startCluster(4)
-		for i := range 4 {
-			w.Node(nodeName(i)).Leave()
-			w.Run(15 * time.Second)
-			w.Start(fmt.Sprint("new-", i))
-			w.changeLoans(rnd)
-			w.Run(15 * time.Second)
+		w.Run(11 * time.Second)
+		if failure := w.checkExactlyOnce(settled); failure != "" {
+			return "during the partition: " + failure
 		}
-		lending := 0
-		for range 20 {
-			lending += w.changeLoans(rnd)
-			w.runUpTo(rnd, 12*time.Second)
-		}
-		if lending == 0 {
-			return "no loan was accepted after the upgrade"
-		}
+		w.Cut(nil)
 		w.Run(20 * time.Second)
+		if w.changeLoans(rnd)+w.changeLoans(rnd) == 0 {
+			return "no loan was accepted after the partition"
+		}
+		w.Run(10 * time.Second)
 		return w.checkExactlyOnce(settled)
 	})
 }

@@ -30,7 +30,6 @@ type Node struct {
 	roster    *roster.Roster
 	instance  roster.Instance
 	skew      time.Duration
-	old       bool     // its build supports neither loans nor fetch keys
 	alive     bool     // the process exists
 	departed  bool     // it has left gracefully
 	paused    bool     // it is stopped by a signal
@@ -116,11 +115,10 @@ func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	}
 
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
-	n.old = w.old[name]
-	if w.cfg.FetchKeys && !n.old {
+	if w.cfg.FetchKeys {
 		cfg.Features = roster.FetchKeys
 	}
-	n.roster = roster.New(w.assignLocation(cfg, n.old))
+	n.roster = roster.New(w.assignLocation(cfg))
 	n.startWatching()
 
 	w.nodes = append(w.nodes, n)
@@ -130,7 +128,7 @@ func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	n.runEvery(tickEvery, n.tick)
 	n.runEvery(pulseEvery, n.sendPulses)
 	n.runEvery(healEvery, n.reconnectPeer)
-	if w.cfg.StandAside && !n.old {
+	if w.cfg.StandAside {
 		n.monitor.start()
 	}
 	return n
@@ -371,13 +369,13 @@ func (n *Node) syncRoster(to *Node) {
 			return
 		}
 		to.roster.Heard(to.clock(), n.Name, n.instance)
-		to.mergeEntries(n, mine...)
+		to.roster.Learn(to.clock(), mine...)
 
 		theirs := to.roster.Entries()
 		p := to.makeResponsePulse()
 		n.w.send(to, n, func() {
 			delete(n.cpu.pending, messageID{roster.Sync, addrOf(to.Host)})
-			n.mergeEntries(to, theirs...)
+			n.roster.Learn(n.clock(), theirs...)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
 			n.roster.RecordSync(to.Name, sent.Add(n.skew))
 		})

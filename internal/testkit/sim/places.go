@@ -55,8 +55,8 @@ func (w *World) placeTargets() {
 }
 
 // assignLocation gives a new process its zone, host and locality.
-func (w *World) assignLocation(cfg roster.Config, isOld bool) roster.Config {
-	if w.cfg.Hosts == 0 || isOld {
+func (w *World) assignLocation(cfg roster.Config) roster.Config {
+	if w.cfg.Hosts == 0 {
 		return cfg
 	}
 
@@ -79,7 +79,7 @@ func (n *Node) startWatching() {
 		return
 	}
 	n.roster.SetTopology(n.w.places.topology)
-	n.SetSharing(n.w.places.shares && !n.old)
+	n.SetSharing(n.w.places.shares)
 }
 
 // becomeReady marks the node ready once it has listed the pods that it watches.

@@ -128,17 +128,13 @@ func TestSharedDiscoveryIsSwitchedByReloadsWithoutAGap(t *testing.T) {
 	})
 }
 
-// The nodes are rolled back to an older build, or to a configuration without shared discovery, and
-// forward again.
+// The nodes are rolled back to a configuration without shared discovery, and forward again.
 func TestSharedDiscoveryIsRolledBackWithoutAGap(t *testing.T) {
 	playSeeds(t, budget{seeds: 4, divisor: 20}, func(seed uint64) string {
 		w, settled := newPlacedWorld(seed, owner.LocalityZone, true)
-		w.old, w.places.shares = map[string]bool{}, false
-		for _, n := range w.Alive() {
-			w.old[n.Name] = seed%2 == 0
-		}
+		w.places.shares = false
 		w.restartAll()
-		w.old, w.places.shares = nil, true
+		w.places.shares = true
 		w.restartAll()
 		return cmp.Or(w.checkExactlyOnce(settled), w.checkWatchers(2))
 	})

@@ -81,29 +81,6 @@ func TestRolloutsOfLabelsLeaveGapsWithoutFetchKeysOrAnnouncements(t *testing.T) 
 	}
 }
 
-func TestUpgradeAndRollbackMissAndDoubleNothing(t *testing.T) {
-	forEachSeed(t, 24, func(seed uint64) string {
-		w, nodes := New(withFetchKeys(seed)), 3+int(seed%3)
-		w.old = map[string]bool{}
-		for i := range nodes {
-			w.old[nodeName(i)] = true
-		}
-		settled := w.startCluster(nodes)
-		for _, old := range []bool{false, true} {
-			for i := range nodes {
-				w.old[nodeName(i)] = old
-			}
-			w.rollingRestart(nodes)
-			for _, n := range w.Alive() {
-				if n.isRunning() && n.roster.View().UsesFetchKeys(n.clock()) == old {
-					return fmt.Sprintf("%s uses the wrong keys; old builds: %t", n.Name, old)
-				}
-			}
-		}
-		return w.checkExactlyOnce(settled)
-	})
-}
-
 func TestPropertiesHoldWithFetchKeys(t *testing.T) {
 	forEachSeed(t, 50, func(seed uint64) string {
 		c := healthyConfig(seed)

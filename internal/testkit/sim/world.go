@@ -35,9 +35,7 @@
 //	any of these, one after the other              TestPropertiesHoldInRandomHistories
 //	two nodes connected only through a third       TestIndirectlyConnectedNodes…
 //	loans: all of the above while keys are lent    Test…Loan…
-//	  and with nodes that do not support loans
 //	rollouts of labels: one slot in each interval  TestRolloutsOfLabels…
-//	  upgrades and rollbacks keep every slot       TestUpgradeAndRollback…
 //	zones and hosts: rollouts and crashes          TestRolloutsOfALocality…, TestTheLossOfAZone…
 //	shared discovery: the same, two watchers       TestSharedDiscovery…, TestAMillionTargets…
 //	a faulty node: a working owner within 90 s     TestAFaultyNode…, TestAFlappingNode…
@@ -88,8 +86,8 @@ type Config struct {
 	Interval time.Duration // between two slots of a target
 	Quorum   owner.Quorum
 
-	FetchKeys  bool // targets have fetch keys, which all but the old nodes support
-	StandAside bool // all but the old nodes look for their own faults
+	FetchKeys  bool // targets have fetch keys
+	StandAside bool // the nodes look for their own faults
 
 	Hosts int // the Kubernetes nodes that the targets run on, in three zones; 0: targets have no place
 
@@ -126,8 +124,7 @@ type World struct {
 	watchers      map[roster.Instance][]*Node // the nodes that keep a lifeline to an incarnation
 	rings         map[uint64]owner.View       // one View for each set of names
 
-	old   map[string]bool // names of nodes whose build does not support loans
-	trace func(string)    // receives the trace; may be nil
+	trace func(string) // receives the trace; may be nil
 
 	agreed time.Time     // when all nodes had the same digest
 	split  time.Duration // longest time for which the digests differed

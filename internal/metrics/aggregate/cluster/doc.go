@@ -20,8 +20,8 @@
 //
 // A node that stops saves the Finals that it could not send, and its next process resumes from them.
 //
-// While a peer runs release 0.4.0, all nodes use its wire.Placement. When the placement changes, all
-// runs end, and baselines move to their new shards in Released states, called fragments.
+// A stored state may have another wire.Placement. Its run then ends, and its baselines move to their
+// shards in Released states, called fragments.
 //
 // A node that lacks the component owns keys too. While one serves, Lacking names it, all outputs
 // end, and the caller passes the raw series. Only a response or the View proves that a node lacks
@@ -32,7 +32,7 @@
 //
 //	router (samples)    runWriter (outputs)    exchange (requests and responses)
 //	membership (peers and owners)              stateStore (checkpoints and other states)
-//	clock (time and schedule)                  shardTable (shards and placement)
+//	clock (time and schedule)                  shardTable (shards)
 //
 // Invariant: only a Final continues a run, and only one node uses it, once. So a counter
 // never has two writers.

@@ -74,7 +74,7 @@ func listSavedParts() []wire.Part {
 	n.addValues(afterSeconds(2), 101)
 	n.Advance(afterSeconds(20))
 	n.addValues(afterSeconds(21), 103.5)
-	return append(n.ListStates(), n.ListQueued()...)
+	return n.ListSaved()
 }
 
 // Requests have the same parts as the file, and the later samples need the same hashes.
@@ -119,7 +119,7 @@ func TestStoredStateOfVersion1IsRead(t *testing.T) {
 
 // checkStates fails if a node has a state that another one could not read.
 func checkStates(t *testing.T, n *testNode) {
-	file := encodeFile(0, append(n.ListStates(), n.ListQueued()...))
+	file := encodeFile(0, n.ListSaved())
 	if _, _, err := wire.DecodeFile(file); err != nil {
 		t.Errorf("the node cannot read its own file: %v", err)
 	}

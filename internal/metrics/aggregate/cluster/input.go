@@ -24,7 +24,7 @@ type Input struct {
 	wire.Series
 	Last int64 // the time of its last sample; 0: none
 
-	labelShard uint8 // its shard in the placement ByLabels; set by the first sample
+	shard uint8 // the index of its shard; set by the first sample
 }
 
 // A router puts samples into the queues of their shards, and seals the queues for sending.
@@ -54,7 +54,7 @@ type stagedFloat struct {
 // Add queues a float, or the staleness marker of any input.
 func (r *router) Add(in *Input, t int64, v float64) {
 	r.noteSample(in, t)
-	index := uint8(r.table.placeInput(in))
+	index := in.shard
 	r.staged = append(r.staged, stagedFloat{Series: in.Series, t: t, v: v, shard: index})
 	if len(r.staged) == maxStaged {
 		r.queueStaged()
@@ -104,19 +104,19 @@ func (r *router) Rebase(in *Input, t int64) {
 
 func (r *router) addSample(in *Input, sample *wire.Sample) {
 	r.noteSample(in, sample.T)
-	r.table.findShard(r.table.placeInput(in)).queue.Add(sample)
+	r.table.findShard(int(in.shard)).queue.Add(sample)
 }
 
 // noteSample must precede the input's sample at time t.
 func (r *router) noteSample(in *Input, t int64) {
 	if in.Last == 0 {
-		index, _ := wire.ByLabels.FindShard(in.Group, r.table.cfg.FindDescriptor(in.Group))
-		in.labelShard = uint8(index)
+		index, _ := wire.FindShard(in.Group, r.table.cfg.FindDescriptor(in.Group))
+		in.shard = uint8(index)
 	}
 
-	mayBeLost := in.Last <= r.table.describeUntil && in.Last <= r.table.findShard(r.table.placeInput(in)).describeUntil
+	mayBeLost := in.Last <= r.table.describeUntil && in.Last <= r.table.findShard(int(in.shard)).describeUntil
 	if in.Last == 0 || mayBeLost || t-in.Last > describeAfterGap {
-		r.table.findShard(r.table.placeInput(in)).queue.Describe(in.Group, r.table.cfg.FindDescriptor(in.Group))
+		r.table.findShard(int(in.shard)).queue.Describe(in.Group, r.table.cfg.FindDescriptor(in.Group))
 	}
 
 	in.Last = t
@@ -127,7 +127,7 @@ func (r *router) noteSample(in *Input, t int64) {
 // with earlier samples changes.
 func (r *router) Describe(id wire.GroupID) {
 	text := r.table.cfg.FindDescriptor(id)
-	index, _ := r.table.placement.FindShard(id, text)
+	index, _ := wire.FindShard(id, text)
 	r.table.findShard(index).queue.Describe(id, text)
 }
 

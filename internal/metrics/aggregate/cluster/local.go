@@ -6,11 +6,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 )
 
-// A shardTable has the shards of a node, and the placement of the groups in them.
+// A shardTable has the shards of a node.
 type shardTable struct {
 	cfg           Config
 	shards        []localShard
-	placement     wire.Placement
 	describeUntil int64 // not earlier than that of any shard, which most samples therefore need not read
 }
 
@@ -20,16 +19,6 @@ func (t *shardTable) findShard(index int) *localShard {
 	}
 	return &t.shards[index]
 }
-
-// placeInput returns the index of an input's shard.
-func (t *shardTable) placeInput(in *Input) int {
-	if t.placement == wire.ByID {
-		return in.Group.Shard()
-	}
-	return int(in.labelShard)
-}
-
-func (t *shardTable) nameRun() string { return t.placement.NameRun(t.cfg.NewRun()) }
 
 // repeatDescriptors makes the next sample of each input of a shard queue its descriptor.
 func (t *shardTable) repeatDescriptors(s *localShard, now int64) {

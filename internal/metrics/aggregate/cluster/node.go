@@ -148,11 +148,10 @@ func (n *Node) Advance(at time.Time) Plan {
 	n.queueStaged()
 	n.allowForPause(len(n.view.Members()))
 
-	// The owners and the placement are settled before any write, so that no shard counts
+	// Owners are settled and misplaced inputs are moved before any write, so that no shard counts
 	// another one's inputs.
 	n.followView()
 	n.holdResumedRuns(len(n.peers))
-	n.choosePlacement()
 	if n.moveMisplaced() {
 		n.sealAt = 0
 	}
@@ -232,6 +231,9 @@ func (n *Node) setClock(now int64) {
 // ListHandover returns the states and queues of a node that has stopped. A Final that no other
 // node can have received remains one.
 func (n *Node) ListHandover() []wire.Part { return append(n.listStates(true), n.ListQueued()...) }
+
+// ListSaved is like ListHandover for a file that may be read more than once: it has no Final.
+func (n *Node) ListSaved() []wire.Part { return append(n.ListStates(), n.ListQueued()...) }
 
 // Restore loads the file of an earlier process, before the first Advance. Its contents then go to
 // the owners of their shards. An old file has no effect.

@@ -8,35 +8,17 @@ import (
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 )
 
-// This file can go when upgrades from release 0.4.0 and rollbacks to it are no longer supported.
-
-// choosePlacement uses the placement of release 0.4.0 while a peer runs that release. With two
-// placements, two shards would count the same input.
-func (n *Node) choosePlacement() {
-	placement := wire.ByLabels
-	if slices.ContainsFunc(n.peers, func(p *peer) bool { return p.isOld }) {
-		placement = wire.ByID
-	}
-	if placement == n.placement || n.isStopping {
-		return
-	}
-
-	n.placement = placement
-	n.heldUntil = n.now + stateTimeout // a baseline must arrive before the next sample is applied
-	for i := range n.shards {
-		n.shards[i].mayBeMisplaced = true
-		n.repeatDescriptors(&n.shards[i], n.now)
-	}
-}
+// Stored states may be placed by wire.ByID: release 0.4.0 uses no other placement, and 0.5.0 and 0.6.0
+// write it to the state file at every clean stop. This file moves their contents to the right shards.
 
 func (t *shardTable) newMover() *shard.Mover {
 	return &shard.Mover{Place: func(id wire.GroupID, descriptor string) (int, bool) {
-		index, ok := t.placement.FindShard(id, cmp.Or(descriptor, t.cfg.FindDescriptor(id)))
+		index, ok := wire.FindShard(id, cmp.Or(descriptor, t.cfg.FindDescriptor(id)))
 		return t.findShard(index).index, ok
 	}}
 }
 
-// moveMisplaced moves baselines and samples to the shards that the placement assigns to them.
+// moveMisplaced moves baselines and samples to the shards of their groups.
 func (ss *stateStore) moveMisplaced() (mayHaveMoved bool) {
 	var mover *shard.Mover
 	for i := range ss.table.shards {
@@ -58,7 +40,7 @@ func (ss *stateStore) moveMisplaced() (mayHaveMoved bool) {
 
 	for i := range ss.table.shards {
 		if fragment := mover.TakeFragment(i); fragment != nil {
-			fragment.Run = ss.table.nameRun()
+			fragment.Run = ss.table.cfg.NewRun()
 			s := &ss.table.shards[i]
 			s.fragments = append(s.fragments, &transfer{state: encodeState(fragment, wire.Released)})
 		}
@@ -83,7 +65,7 @@ func (ss *stateStore) moveInputs(s *localShard, mover *shard.Mover) {
 	}
 
 	for _, t := range transfers {
-		if !t.isInFlight { // otherwise Complete marks the shard again
+		if !t.isInFlight { // otherwise its data is in use
 			t.state = ss.stripState(s, t.state, mover)
 			t.offset = 0
 		}
@@ -106,8 +88,8 @@ func (ss *stateStore) stripState(s *localShard, st *state, mover *shard.Mover) *
 
 // restartIfMisplaced ends a run of the other placement, so that its groups cannot return to it.
 func (ss *stateStore) restartIfMisplaced(s *localShard, sh *shard.Shard) {
-	if wire.FindPlacement(sh.Run) != ss.table.placement {
-		ss.plan.addOutput(s, sh.Restart(ss.table.nameRun(), max(ss.clock.now, sh.Written+1)))
+	if wire.FindPlacement(sh.Run) == wire.ByID {
+		ss.plan.addOutput(s, sh.Restart(ss.table.cfg.NewRun(), max(ss.clock.now, sh.Written+1)))
 	}
 }
 
@@ -117,26 +99,4 @@ func (ss *stateStore) adoptFragments(s *localShard) {
 		ss.adoptState(s, t.state)
 	}
 	s.fragments = nil
-}
-
-// ConvertForRollback returns the result of ListHandover as release 0.4.0 needs it: placed by ID, and
-// with one Released state for each shard. It does not change the Node.
-func (n *Node) ConvertForRollback(parts []wire.Part) []wire.Part {
-	old := New(n.cfg)
-	old.placement = wire.ByID
-	old.loadParts(parts, false)
-	old.moveMisplaced()
-
-	for i := range old.shards {
-		s := &old.shards[i]
-		if s.transfer != nil {
-			s.standby = s.transfer.state
-		}
-		for _, t := range s.fragments {
-			s.standby = old.combineStates(s, s.standby, t.state)
-		}
-		s.transfer = nil
-		s.fragments = nil
-	}
-	return append(old.ListStates(), old.ListQueued()...)
 }

@@ -43,13 +43,13 @@ func (e *exchange) receiveParts(from string, parts []wire.Part) []wire.Verdict {
 			verdicts[i] = wire.Stopping
 		case isHello:
 			verdicts[i] = wire.Accepted
-		case placement == e.table.placement:
+		case placement == wire.ByLabels:
 			verdicts[i] = e.receivePart(&parts[i], mayForward)
 		case mayForward:
 			verdicts[i] = e.receivePart(&parts[i], mayForward)
 			e.table.findShard(parts[i].Shard).mayBeMisplaced = true
 			e.clock.wakeNow()
-		default: // two members agree soon, and would until then move the part back and forth
+		default: // the two members would move the part back and forth
 			verdicts[i] = wire.Rejected
 		}
 	}

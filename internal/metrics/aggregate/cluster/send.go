@@ -24,11 +24,10 @@ var ErrNoComponent = errors.New("the node does not have the component")
 type Request struct {
 	Node string
 
-	to        *peer
-	placement wire.Placement
-	parts     []wire.Part // the first is from wire.NewHello
-	bytes     int
-	pieces    map[int]*transfer // by the index of the part
+	to     *peer
+	parts  []wire.Part // the first is from wire.NewHello
+	bytes  int
+	pieces map[int]*transfer // by the index of the part
 }
 
 // AppendBody appends the encoded request. It does not use the Node.
@@ -46,9 +45,8 @@ type exchange struct {
 	firstShard    int // of the next request; it rotates, so that no shard starves
 }
 
-func (e *exchange) newRequest(to *peer) *Request {
-	placement := e.table.placement
-	return &Request{Node: to.member.Name, to: to, placement: placement, parts: []wire.Part{wire.NewHello(placement)}}
+func newRequest(to *peer) *Request {
+	return &Request{Node: to.member.Name, to: to, parts: []wire.Part{wire.NewHello()}}
 }
 
 // sendRequests adds a request to the plan for each idle peer that has parts waiting, or whose
@@ -91,7 +89,7 @@ func (e *exchange) tryAddPart(p *peer, part wire.Part) bool {
 	}
 
 	if p.request == nil {
-		p.request = e.newRequest(p)
+		p.request = newRequest(p)
 	}
 	p.request.parts = append(p.request.parts, part)
 	p.request.bytes += part.Size()
@@ -183,7 +181,7 @@ func (e *exchange) finishRequest(p *peer) {
 			e.clock.wake(due)
 			return
 		}
-		r = e.newRequest(p)
+		r = newRequest(p)
 	}
 
 	p.isBusy = true
@@ -211,9 +209,6 @@ func (e *exchange) completeRequest(r *Request, response []byte, err error) {
 	lacks := errors.Is(err, ErrNoComponent)
 	hasResponse := err == nil || lacks
 	for i := 1; i < len(r.parts); i++ {
-		if r.placement != e.table.placement {
-			e.table.shards[r.parts[i].Shard].mayBeMisplaced = true
-		}
 		if t := r.pieces[i]; t != nil {
 			e.completePiece(&r.parts[i], t, verdicts[i], hasResponse)
 		} else {
@@ -221,13 +216,12 @@ func (e *exchange) completeRequest(r *Request, response []byte, err error) {
 		}
 	}
 
-	p := r.to
-	if err == nil {
-		// Release 0.4.0 rejects the hello, and later ones never do.
-		p.isOld = verdicts[0] == wire.Rejected
-	}
+	// A peer that rejects the hello has another placement. It gets no parts, which it would count in the
+	// wrong shards.
+	isUnavailable := err == nil && verdicts[0] != wire.Accepted
 
-	hasFailed := !hasResponse || verdicts[0] == wire.Stopping || slices.Contains(verdicts[1:], wire.Rejected)
+	p := r.to
+	hasFailed := !hasResponse || isUnavailable || slices.Contains(verdicts[1:], wire.Rejected)
 	hasNews := !p.isReady || (hasResponse && lacks != p.lacks)
 	if hasFailed || hasNews || p.hasMore || len(r.pieces) > 0 || e.members.isStopping {
 		e.clock.wakeNow()

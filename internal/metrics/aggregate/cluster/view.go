@@ -15,10 +15,9 @@ type peer struct {
 
 	lacks    bool // it does not have the component
 	wasAsked bool // a request to it has ended
-	isOld    bool // it runs release 0.4.0
 
 	// Parts wait until an empty request has succeeded: at first, after a failure, and before a Final.
-	// So the peer's release is known, and a Final does not become uncertain because it has exited.
+	// So the peer has accepted the hello, and a Final does not become uncertain because it has exited.
 	isReady bool
 
 	probeAt int64

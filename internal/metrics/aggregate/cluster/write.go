@@ -47,7 +47,7 @@ func (w *runWriter) writeShards() bool {
 			writes++
 			w.writeShard(s, s.shard.Next, w.clock.findCut(s.shard.Next))
 			if s.shard.NeedsRestart() {
-				w.plan.addOutput(s, s.shard.Restart(w.table.nameRun(), s.shard.Written+1))
+				w.plan.addOutput(s, s.shard.Restart(w.table.cfg.NewRun(), s.shard.Written+1))
 			}
 			w.states.makeCheckpoint(s)
 		}
@@ -164,7 +164,7 @@ func (w *runWriter) startRun(s *localShard, first int64) {
 	// The old run may still be written on the other side of a split, at multiples of the interval.
 	// The markers are therefore a millisecond before the first write, and must be after the last one.
 	s.shard.Next = max(first, s.shard.Written+2)
-	w.plan.addOutput(s, s.shard.Restart(w.table.nameRun(), s.shard.Next-1))
+	w.plan.addOutput(s, s.shard.Restart(w.table.cfg.NewRun(), s.shard.Next-1))
 	w.states.makeCheckpoint(s)
 }
 

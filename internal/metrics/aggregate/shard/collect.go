@@ -81,7 +81,7 @@ func (w *Writer) isTooOld(sample *wire.Sample) bool {
 		return true
 	}
 
-	// Version 0.4.0 sends the zeros at old start timestamps, after which old totals would count.
+	// A queue that 0.4.0 has stored has the zeros at old start timestamps, after which old totals would count.
 	return sample.Hint == 0 && !sample.IsWithdrawal && isStartOrEnd(sample)
 }
 

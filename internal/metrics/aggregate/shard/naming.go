@@ -8,7 +8,7 @@ import (
 )
 
 // formatRun returns the name of a run in the labels of a group. A gauge has the same labels in all
-// runs. Release 0.4.0 gives a suffix to every native histogram, and may continue a run with ByID.
+// runs. In a stored run with ByID, every native histogram has a suffix.
 func (g *group) formatRun(run string) string {
 	if g.id.Kind() == wire.Gauge || run == "" {
 		return ""

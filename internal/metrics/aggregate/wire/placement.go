@@ -13,14 +13,14 @@ const (
 	// match in PromQL. Gauges have no run in their labels, and are placed as by ByID.
 	ByLabels Placement = iota
 
-	// ByID uses GroupID.Shard, as release 0.4.0 does.
+	// ByID uses GroupID.Shard, as the stored states of releases 0.4.0 to 0.6.0 may. No run starts with it.
 	ByID
 )
 
-// FindShard returns the shard of a group. It returns false if that depends on the descriptor, and
-// the descriptor is empty.
-func (p Placement) FindShard(id GroupID, descriptor string) (shard int, ok bool) {
-	if p == ByID || id.Kind() == Gauge {
+// FindShard returns the shard of a group in the placement ByLabels. It returns false if that depends
+// on the descriptor, and the descriptor is empty.
+func FindShard(id GroupID, descriptor string) (shard int, ok bool) {
+	if id.Kind() == Gauge {
 		return id.Shard(), true
 	}
 
@@ -40,17 +40,9 @@ func (p Placement) FindShard(id GroupID, descriptor string) (shard int, ok bool)
 	return int(xxhash.Sum64(b) % Shards), descriptor != ""
 }
 
-// idRunLength is the length of the names that release 0.4.0 gives to runs.
+// idRunLength is the length of the names of runs with ByID. The length records the placement,
+// for which the format of a state has no field.
 const idRunLength = 8
-
-// NameRun returns the name of a run from a random text of nine characters. The length of the name
-// records the placement, for which the format of a state has no field.
-func (p Placement) NameRun(random string) string {
-	if p == ByID {
-		return random[len(random)-idRunLength:]
-	}
-	return random
-}
 
 // FindPlacement returns the placement with which a run has started.
 func FindPlacement(run string) Placement {
@@ -60,11 +52,10 @@ func FindPlacement(run string) Placement {
 	return ByLabels
 }
 
-// NewHello returns the first part of a request, which has the placement of the other parts. It is an
-// empty piece of a state, which release 0.4.0 rejects without any effect. Later releases never
-// reject it.
-func NewHello(p Placement) Part {
-	return Part{Type: Checkpoint, Offset: 1 + int(p), Total: 1 + int(p)}
+// NewHello returns the first part of a request, which states that the other parts are placed by
+// ByLabels. It is an empty piece of a state. Without it, a peer assumes ByID.
+func NewHello() Part {
+	return Part{Type: Checkpoint, Offset: 1 + int(ByLabels), Total: 1 + int(ByLabels)}
 }
 
 // ParseHello returns the placement of a request, and whether its first part is from NewHello.

@@ -11,8 +11,8 @@ import (
 //	flags  [varint: time − previous time]  [source: 8 bytes]  group: 8 bytes  [float | string]
 //
 // The low bits of the flags are the size of the float. The string is a histogram. A withdrawal has
-// no value. A Hint precedes its sample as a withdrawal with the negated hint as its time, which version
-// 0.4.0 skips as too old. Count and MinTime exclude it.
+// no value. A Hint precedes its sample as a withdrawal with the negated hint as its time.
+// Count and MinTime exclude it.
 type Segment struct {
 	Count   int
 	MinTime int64 // Unix ms, like all times of this package
