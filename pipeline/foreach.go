@@ -161,28 +161,3 @@ func (p *Pipeline) saveLoops(t *tree) {
 		}
 	}
 }
-
-// resolveOldID returns the ID of the component that a peer of version 0.4.0 or older calls id.
-func (t *tree) resolveOldID(id string) string {
-	if t.byID(id) != nil {
-		return id
-	}
-
-	for _, n := range t.listComponents() {
-		if n.oldID() == id {
-			return n.id
-		}
-	}
-	return id
-}
-
-func (n *node) oldID() string {
-	switch f := n.frame; {
-	case f.caller == nil:
-		return n.id
-	case f.item == nil:
-		return joinID(f.caller.oldID(), n.ID())
-	default:
-		return joinID(joinID(f.caller.oldID(), f.item.OldName), n.ID())
-	}
-}

@@ -84,24 +84,3 @@ func TestAddedLabelsAreListed(t *testing.T) {
 	f(config, live.Logs, nil)
 	f(`test.stamp "b" { label = "zone" }`, live.Metrics, map[string]string{"zone": "test.stamp.b"})
 }
-
-func TestOldPeersReachTheComponentsOfItems(t *testing.T) {
-	cfg := newTestConfig(newRecorder(), nil)
-	cfg.Level = component.Experimental
-	p := New(cfg)
-	err := p.Load(mainSource(`foreach "f" {
-		collection = [{name = "b"}, {name = "a"}]
-		var        = "x"
-		template {
-			test.sink "s" { name = x.name }
-		}
-	}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	c, _ := p.Component(p.store.currentTree().resolveOldID("foreach.f/foreach_0_2/test.sink.s"))
-	if c.Arguments != (sinkArguments{Name: "a"}) {
-		t.Errorf("the second item has %v", c.Arguments)
-	}
-}

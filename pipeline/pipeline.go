@@ -228,7 +228,7 @@ func (p *Pipeline) ReceiveMessage(component, from string, message []byte) {
 
 // ReceiveBacklog passes a request from another node to the component with the given ID.
 func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request []byte) error {
-	r, supervisor, ok := p.store.findRunning(p.store.currentTree().resolveOldID(component))
+	r, supervisor, ok := p.store.findRunning(component)
 	if !ok {
 		return fmt.Errorf("there is no component %.100q", component)
 	}

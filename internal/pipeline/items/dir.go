@@ -18,7 +18,7 @@ import (
 //
 //	items.v1                the Owners, as a JSON list
 //	foreach_HASH_1/         the data of an item
-//	foreach_0_2             a link from the item's OldName, through which a rollback finds the data
+//	foreach_0_2             a link from an item's OldName, which 0.5.0 and 0.6.0 create; Save removes it
 //	foreach_0_7.unassigned/ data of an old version for a position that had no item at the migration
 type Dir string
 
@@ -81,13 +81,7 @@ func (d Dir) Prepare(item Item, owners []Owner) error {
 	if !hasOldData || d.hasType(item.Name, fs.ModeDir) {
 		return nil
 	}
-	if err := os.Rename(d.path(item.OldName), d.path(item.Name)); err != nil {
-		return err
-	}
-
-	// The load may still fail, and be followed by a rollback. Save reports a file system without links.
-	_ = os.Symlink(item.Name, d.path(item.OldName))
-	return nil
+	return os.Rename(d.path(item.OldName), d.path(item.Name))
 }
 
 func (d Dir) hasType(name string, mode fs.FileMode) bool {
@@ -126,7 +120,7 @@ func (d Dir) Save(list []Item, previous []Owner) (owners []Owner, err error) {
 		content, _ := json.Marshal(owners) // strings cannot fail
 		errs = append(errs, atomicfile.Write(vfs.OS(), d.path(ownersFile), content))
 	}
-	return owners, errors.Join(append(errs, d.retireUnassigned(owners), d.updateLinks(list, owners))...)
+	return owners, errors.Join(append(errs, d.retireUnassigned(owners), d.removeLinks())...)
 }
 
 // ListHolders returns the owners that have data. Only they need to keep their names. The other names depend on
@@ -169,37 +163,14 @@ func (d Dir) retireUnassigned(owners []Owner) error {
 	return errors.Join(errs...)
 }
 
-// updateLinks links the old name of each item to its directory, and removes all other links.
-func (d Dir) updateLinks(list []Item, owners []Owner) error {
-	missing := map[string]string{}
-	for _, item := range list {
-		missing[item.OldName] = item.Name
-	}
-	for _, o := range owners {
-		delete(missing, o.Name)
-	}
-
+// removeLinks removes the links of old names. They would lead to the wrong data once items move.
+func (d Dir) removeLinks() error {
 	entries, err := os.ReadDir(string(d))
-	if err != nil {
-		return err
-	}
+	errs := []error{err}
 	for _, e := range entries {
-		target, _ := os.Readlink(d.path(e.Name())) // "" if it is not a link
-		if target == "" || target == missing[e.Name()] {
-			delete(missing, e.Name())
-		} else if err := os.Remove(d.path(e.Name())); err != nil {
-			return err
+		if e.Type() == fs.ModeSymlink {
+			errs = append(errs, os.Remove(d.path(e.Name())))
 		}
 	}
-
-	for link, target := range missing {
-		// An old version could not create the directory through a dangling link.
-		if err := os.MkdirAll(d.path(target), 0o700); err != nil {
-			return err
-		}
-		if err := os.Symlink(target, d.path(link)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return errors.Join(errs...)
 }

@@ -160,13 +160,12 @@ func TestOldDirectoriesAreMigratedOnce(t *testing.T) {
 			collection = append(collection, object{"name": name})
 		}
 
-		var got, afterRollback []string
+		var got []string
 		for _, item := range start(t, dir, Config{}, collection...) {
 			got = append(got, readQueue(dir, item.Name))
-			afterRollback = append(afterRollback, readQueue(dir, item.OldName))
 		}
-		if !slices.Equal(got, want) || !slices.Equal(afterRollback, want) {
-			t.Errorf("%q have %q, and %q after a rollback; want %q", customers, got, afterRollback, want)
+		if !slices.Equal(got, want) {
+			t.Errorf("%q have %q; want %q", customers, got, want)
 		}
 	}
 	f(nil)
@@ -179,6 +178,22 @@ func TestOldDirectoriesAreMigratedOnce(t *testing.T) {
 	}
 }
 
+func TestStoredLinksAreRemovedWithoutTheirData(t *testing.T) {
+	dir := Dir(t.TempDir())
+	cinema, bakery := object{"name": "cinema"}, object{"name": "bakery"}
+	first := start(t, dir, Config{}, cinema)[0]
+	writeQueue(t, dir, first.Name, "cinema")
+	if err := os.Symlink(first.Name, dir.path(first.OldName)); err != nil {
+		t.Fatal(err)
+	}
+
+	list := start(t, dir, Config{}, bakery, cinema)
+	got := []string{readQueue(dir, list[0].Name), readQueue(dir, list[1].Name), readQueue(dir, first.OldName)}
+	if want := []string{"", "cinema", ""}; !slices.Equal(got, want) {
+		t.Errorf("the items and the link have %q; want %q", got, want)
+	}
+}
+
 func TestItemsWithoutDataLeaveNothing(t *testing.T) {
 	dir := Dir(t.TempDir())
 	for pod := range 20 {
@@ -187,7 +202,7 @@ func TestItemsWithoutDataLeaveNothing(t *testing.T) {
 
 	entries, _ := os.ReadDir(string(dir))
 	owners, _ := dir.LoadOwners()
-	if len(entries) != 3 || len(owners) != 1 {
+	if len(entries) != 1 || len(owners) != 1 {
 		t.Errorf("got %v and %v; want only the last item", entries, owners)
 	}
 }
