@@ -56,10 +56,10 @@ LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
 otelcol: .cache/ci build .cache/otelcol-contrib .cache/otelcol-loki ## the same files and input in the real Collector and in divvy
 	@$(LONG_E2E) -run '^TestContribCollector'
 
-# These tests need the older releases.
-WITH_RELEASES = Upgrade|Rollback|Released|FirstVersion|UnreachableTargets
+# These tests need released builds.
+WITH_RELEASES = Upgrade|Rollback|Released|UnreachableTargets
 
-old-releases: .cache/ci programs $(RELEASES:%=.cache/divvy-%) ## upgrades from all releases, and rollbacks
+old-releases: .cache/ci programs $(RELEASES:%=.cache/divvy-%) ## the storage of all releases; clusters with 0.6.0, and rollbacks to it
 	@$(LONG_E2E) -run '($(WITH_RELEASES)).*Slot' -at-once 7
 	@$(LONG_E2E) -run '$(WITH_RELEASES)' -skip Slot -at-once 8
 

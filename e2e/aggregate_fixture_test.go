@@ -39,8 +39,6 @@ func (timing aggregateTiming) findNextWrite(t time.Time) time.Time {
 
 // An aggregateCluster is three nodes that write to Prometheus through an outageProxy.
 type aggregateCluster struct {
-	includesCut bool // as in release 0.4.0, a write counts a sample whose age equals the delay
-
 	*cluster
 	aggregateTiming
 	shop       *shop

@@ -158,9 +158,6 @@ func (a *aggregateCluster) storeExpected(period writePeriod) {
 	var series []prompb.TimeSeries
 	for at := period.from; !at.After(period.to); at = at.Add(a.interval) {
 		cut := at.Add(-a.delay - time.Millisecond)
-		if a.includesCut {
-			cut = at.Add(-a.delay)
-		}
 		live := a.findLivePods(cut)
 
 		services := map[string]shopValues{}

@@ -8,29 +8,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
-// Raw series pass until the last node is upgraded, and again as soon as the first is rolled back.
-func TestAggregationIsRolledOutWithAnUpgradeAndRolledBack(t *testing.T) {
-	long.Require(t)
-	old := buildRelease(t, release030)
-	t.Parallel()
-
-	a := startRawShop(t, old)
-	a.rollOutAndBack(func(name string, aggregates bool) {
-		a.node(name).program = old
-		if aggregates {
-			a.node(name).program = ""
-		}
-		a.configureShop(name, aggregates)
-		a.restartWithoutProblems(name)
-	})
-}
-
-// The same holds if reloads add and remove the component.
+// Raw series pass until the last node has loaded the component, and again as soon as the first removes it.
 func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
 	long.Require(t)
 	t.Parallel()
 
-	a := startRawShop(t, "")
+	a := startRawShop(t)
 	stop := a.watchProblems("a")
 	defer stop()
 
@@ -40,10 +23,9 @@ func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
 	})
 }
 
-// Release 0.4.0 puts counters into other shards, so their baselines have to move in both directions.
 func TestAggregatesAreExactThroughARollbackAnUpgradeAndAStop(t *testing.T) {
 	long.Require(t)
-	forEachRelease(t, release040, checkAggregatesThroughRollback)
+	forEachRelease(t, oldestPeer, checkAggregatesThroughRollback)
 }
 
 func checkAggregatesThroughRollback(t *testing.T, old release) {
@@ -61,7 +43,6 @@ func checkAggregatesThroughRollback(t *testing.T, old release) {
 			a.node(name).program = program
 			a.restartNode(name)
 		}
-		a.includesCut = program != "" && old.commit == release040
 		checkNextWrite()
 	}
 	a.checkOutputsMatch()
@@ -79,14 +60,13 @@ func checkAggregatesThroughRollback(t *testing.T, old release) {
 	a.checkNoRejections()
 }
 
-// startRawShop starts nodes of a program that scrape a shop without aggregating it.
-func startRawShop(t *testing.T, program string) *aggregateCluster {
+// startRawShop starts nodes that scrape a shop without aggregating it.
+func startRawShop(t *testing.T) *aggregateCluster {
 	t.Helper()
 	a := newAggregateCluster(t, quickTiming)
 	a.shop.addPods(podAge, false)
 	a.shop.addPods(podAge, false)
 	for _, name := range aggregateNodes {
-		a.node(name).program = program
 		a.configureShop(name, false)
 	}
 

@@ -43,9 +43,9 @@ func TestEmptyDiscoveryDuringAnOutageCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c.checkDelivered()
 }
 
-// Node d runs a release. One that cannot step aside still honours the effective time.
+// Node d runs a release.
 func TestUnreachableTargetsCostNoSlotAfterTheTakeover(t *testing.T) {
-	forEachRelease(t, release020, blockTargetsOfOneNode)
+	forEachRelease(t, oldestPeer, blockTargetsOfOneNode)
 }
 
 func blockTargetsOfOneNode(t *testing.T, old release) {

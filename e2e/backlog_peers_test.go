@@ -5,54 +5,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
-
-// The only peer of node a runs c98868d, which neither announces nor accepts backlogs. So a keeps
-// its backlog on disk at shutdown. After a restart it delivers that backlog, while the outage
-// continues for the peer, which holds older samples.
-func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
-	old := buildRelease(t, release020)
-	t.Parallel()
-	b := newBacklogCluster(newCluster(t, 2), twoOwners)
-	b.node("b").program = old
-	b.startNodes("a", "b")
-	b.startOutage()
-	b.stopNode("a")
-	if len(b.node("a").grepLog("no peer accepts the undelivered samples")) == 0 {
-		t.Error("a does not log that its backlog stays on its disk")
-	}
-	b.startNodes("a")
-	b.wait(2 * backlogInterval)
-
-	b.proxy.setFault(func(node string) bool { return node == "b" })
-	begin := time.Now()
-	b.waitUntil(backlogTimeout, "a delivers its backlog", func() bool {
-		q := b.node("a").readQueue()
-		if q.WaitsFor != "" {
-			t.Fatalf("a waits for %s", q.WaitsFor)
-		}
-		return q.Sent > 0 && q.Lag < time.Since(begin)
-	})
-	b.requireStored(slices.DeleteFunc(b.listScrapes(time.Time{}, time.Now()), func(s testbed.Scrape) bool { return s.By != "a" }))
-	b.requireNoRejections()
-
-	problems := b.node("b").grepLog(`(?i)level=(warn|error)`)
-	if len(problems) == 0 {
-		t.Error("b has logged no warning about the outage, so the pattern does not fit its log")
-	}
-	for _, line := range problems {
-		if !strings.Contains(line, "injected outage") {
-			t.Errorf("b has logged a problem other than the outage: %s", line)
-		}
-	}
-}
 
 func TestBacklogOfNonMemberIsRejected(t *testing.T) {
 	t.Parallel()

@@ -65,44 +65,10 @@ func (u *unevenCluster) changeMembers() []string {
 	return u.listRunning()
 }
 
-// Three nodes of the first release are upgraded one by one, even out their load, and are rolled
-// back. No slot is missed or doubled. While an old node runs there are no loans, and the status
-// gives the reason.
-func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
-	old := buildRelease(t, release010)
-	t.Parallel()
-	u := newUnevenCluster(t, 3)
-	names := []string{"a", "b", "c"}
-	u.configureNodes(names)
-	for _, name := range names {
-		u.node(name).program = old
-	}
-	from := u.join(names...)
-	for _, name := range names {
-		u.restart(name, "")
-	}
-	u.waitForEvenLoans(names...)
-	for i, name := range []string{"c", "b", "a"} {
-		u.restart(name, old)
-		if i > 0 {
-			continue
-		}
-		u.waitUntil(2*time.Minute, "the balancer reports why it is paused", func() bool {
-			u.wait(time.Second)
-			return strings.Contains(u.fetchPauseReason("a"), "c does not support loans")
-		})
-		if n := u.countLoans("a", "b"); n > 0 {
-			t.Errorf("%d loans although a node does not support loans", n)
-		}
-	}
-	u.wait(unevenInterval)
-	u.checkSlots(from, anyKey)
-}
-
 // Three nodes of a release have evened out their load. They are upgraded one by one
 // and rolled back. No slot is missed or doubled, and the loans survive both ways.
 func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
-	forEachRelease(t, release020, upgradeWithLoans)
+	forEachRelease(t, oldestPeer, upgradeWithLoans)
 }
 
 func upgradeWithLoans(t *testing.T, old release) {

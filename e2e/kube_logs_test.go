@@ -196,7 +196,7 @@ func TestKubernetesLogsMoveWithoutLossOrDuplicates(t *testing.T) {
 // Nodes of a release are upgraded one by one and rolled back, so logs are handed over
 // in both directions: each line arrives once.
 func TestKubernetesLogsSurviveUpgradeAndRollback(t *testing.T) {
-	forEachRelease(t, release020, upgradePodLogReaders)
+	forEachRelease(t, oldestPeer, upgradePodLogReaders)
 }
 
 func upgradePodLogReaders(t *testing.T, old release) {

@@ -31,7 +31,7 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 
 // The same holds if the restart is an upgrade.
 func TestLocalityIsRolledOutByAnUpgradeAtNoSlot(t *testing.T) {
-	forEachRelease(t, release020, rollOutLocality)
+	forEachRelease(t, oldestPeer, rollOutLocality)
 }
 
 // rollOutLocality starts two of the nodes with the program of old, without a locality.

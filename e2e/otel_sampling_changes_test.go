@@ -89,7 +89,7 @@ func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
 // The nodes are upgraded from a release one by one, and then rolled back.
 func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
 	long.Require(t)
-	forEachRelease(t, release020, upgradeSamplers)
+	forEachRelease(t, oldestPeer, upgradeSamplers)
 }
 
 func upgradeSamplers(t *testing.T, old release) {
@@ -111,9 +111,10 @@ func upgradeSamplers(t *testing.T, old release) {
 	}
 }
 
-// Node b is killed soon after it has transferred spans, and c98868d replays its queue.
+// Node b is killed soon after it has transferred spans, and a release replays its queue.
 func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
-	old := buildRelease(t, release020)
+	long.Require(t)
+	old := buildRelease(t, oldestPeer)
 	t.Parallel()
 	s := newSamplingCluster(t, 10*time.Second)
 	s.keepAllTraces()
@@ -126,7 +127,7 @@ func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
 	s.node("b").start()
 	s.requireAllSpans()
 	if lines := s.node("b").grepLog("refuses spans"); len(lines) > 0 {
-		t.Errorf("c98868d cannot read a record: %s", lines[0])
+		t.Errorf("the release cannot read a record: %s", lines[0])
 	}
 }
 

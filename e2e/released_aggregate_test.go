@@ -43,17 +43,19 @@ func TestReleasedStorageKeepsAggregation(t *testing.T) {
 
 		// The counters start at zero, because 0.4.0 counts a part of any other first value as an increase.
 		run(old.program, 0, 0)
-		run("", 7, 7)
+		run(old.program, 3, 3)
 
+		// 0.4.0 saves only the baselines. Later releases save the run, which continues.
 		if old.commit == release040 {
-			run(old.program, 12, 5)
-			run("", 13, 1) // the run that had 7 must not continue
+			run("", 7, 4)
 			return
 		}
+		run("", 7, 7)
 
-		// Later releases continue the run, in both directions.
-		run(old.program, 12, 12)
-		run("", 13, 13)
+		if isAtLeast(old.commit, oldestPeer) {
+			run(old.program, 12, 12)
+			run("", 13, 13)
+		}
 	})
 }
 

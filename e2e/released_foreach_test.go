@@ -9,7 +9,7 @@ import (
 )
 
 // foreachCases has the storage of components in a foreach over objects without an id. 0.4.0 names
-// their directories by position: foreach_0_1, foreach_0_2 and so on. Later releases name them by a
+// their directories by position: foreach_0_1, foreach_0_2 and so on. 0.5.0 and 0.6.0 name them by a
 // hash, and keep the positions as links.
 var foreachCases = []storageCase{
 	newForeachCase("foreach-loki-logins", "main", lineSignal.withOutput("endpoint {", customerEndpoint)),

@@ -162,7 +162,7 @@ func prepareRemoteConfigOutage(s *storageFixture) {
 // A node without join addresses finds the peer that the release has stored. The peer has lost
 // its own storage, so it cannot make the contact.
 func TestReleasedStorageKeepsPeers(t *testing.T) {
-	forEachRelease(t, release020, checkStoredPeers)
+	forEachRelease(t, release010, checkStoredPeers)
 }
 
 func checkStoredPeers(t *testing.T, old release) {

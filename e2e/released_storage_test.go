@@ -126,7 +126,7 @@ func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 
 // The release delivers the queues of the binary under test and continues at its positions.
 func TestReleasedStorageSurvivesRollback(t *testing.T) {
-	forEachRelease(t, release020, func(t *testing.T, old release) {
+	forEachRelease(t, oldestPeer, func(t *testing.T, old release) {
 		for _, c := range storageCases() {
 			if !c.rollback || !c.appliesTo(old.commit) {
 				continue

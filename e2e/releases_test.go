@@ -17,6 +17,9 @@ const (
 	release060 = "728785df"
 
 	latestRelease = release060
+
+	// oldestPeer is the oldest release that can share a cluster with this build, or follow it in a rollback.
+	oldestPeer = release060
 )
 
 // releases lists the released builds, oldest first.

@@ -17,7 +17,7 @@ import (
 // between old and new nodes in both directions, and no scrape of metrics or profiles is missed or
 // doubled.
 func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
-	forEachRelease(t, release010, upgradeAndRollBack)
+	forEachRelease(t, oldestPeer, upgradeAndRollBack)
 }
 
 // upgradeAndRollBack replaces the nodes of a release, and then restores them.
