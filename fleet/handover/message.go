@@ -64,10 +64,6 @@ func FindScheduled(messages []Message) map[owner.Key]time.Time {
 //	payload = 1 (group | message) …
 //	group   = 1 kind (varint), 2 slot (Unix ms), 3 keys (fixed64, packed)
 //	message = 1 key (fixed64), 2 part, 3 slot (Unix ns), 4 state, 5 remark, 6 hops, 7 kind (none: Given)
-//
-// Nodes of 0.1.0 decode groups for metrics and single messages for profiles, but not the
-// kind of a single message. Nodes of 0.1.0 and 0.2.0 skip Query, Unserved and
-// Scheduled.
 
 // MaxState limits the size of a State in bytes. A larger one is not handed over. With the other messages of
 // its payload, a state must fit the cluster's limit of 4 MiB for a message.

@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The payloads in testdata were written by the commit that their directory is named after.
-func TestPayloadsOfOlderVersionsRoundTrip(t *testing.T) {
+// The payloads in testdata were written by the commit that their directory is named after. Peers
+// of 0.6.0 have the same format.
+func TestFormatOfPayloadsIsStable(t *testing.T) {
 	f := func(name string, want ...Message) {
 		t.Helper()
 		payload, err := os.ReadFile(filepath.Join("testdata", "notes-0358601", name))

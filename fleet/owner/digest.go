@@ -9,7 +9,7 @@ import (
 
 // Digest hashes all inputs of ownership from t on: Views with equal digests name the same owner for
 // every slot at or after t. KnowsFetchKeys is omitted, and places are included only if they apply
-// at t, because older builds must compute the same digest.
+// at t, because peers of 0.6.0 must compute the same digest.
 func (v View) Digest(t time.Time) uint64 {
 	var sum xxhash.Digest
 	sum.Reset()

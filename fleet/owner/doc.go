@@ -18,7 +18,7 @@
 // Exchanging keys after each change would be too slow: in a simulation it left gaps of over two
 // intervals. While a node without fetch keys serves, View.Locate uses the first key.
 //
-// The phase depends on the first key because older builds use it. A phase by URL would shift every
+// The phase depends on the first key because peers of 0.6.0 use it. A phase by URL would shift every
 // slot at an upgrade, and a rollback could not be smoothed within the lead of a planned change.
 // Instead, fleet/schedule shifts the slots gradually when labels change.
 //

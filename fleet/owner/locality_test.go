@@ -84,7 +84,7 @@ func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
 	}
 	zoned := view.WithLoans([]Loan{{At: 1, Holder: "n0", Zone: "z1"}})
 	if zoned.Digest(before) != NewView(members...).Digest(before) {
-		t.Error("the digest differs from that of an older build")
+		t.Error("the digest differs from that of 0.6.0")
 	}
 	if view.Digest(placedAt) == view.WithTopology(Topology{}).Digest(placedAt) || view.Digest(placedAt) == zoned.Digest(placedAt) {
 		t.Error("the digest ignores the zones of hosts or loans")

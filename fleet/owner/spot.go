@@ -12,7 +12,7 @@ import (
 // A Spot has the keys by which a target may be placed on the ring. The members that serve at an
 // instant decide which key applies, so all nodes switch at the effective time of a join or leave.
 type Spot struct {
-	Key     Key // the identity, which also gives the phase; older builds place the target by it
+	Key     Key // the identity, which also gives the phase
 	Foreign Key // by which Alloy places it; zero: by Key
 	Fetch   Key // the hash of its URL or container, independent of other labels; zero: none
 

@@ -24,8 +24,6 @@ import (
 //	                      own discovery has removed the target for two slots
 //	none to maxQueries    releases the series; marks them first if the target was
 //	                      removed before the move
-//
-// Older versions ignore queries, but send Answered and Failed after their first slot.
 
 // maxQueries is how many queries in a row a node may leave without a response.
 const maxQueries = 3

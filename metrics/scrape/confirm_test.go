@@ -261,9 +261,9 @@ func TestSlowFirstScrapeIsNotReportedAsUnserved(t *testing.T) {
 	})
 }
 
-// Older versions skip queries and send none. Their silence causes no marker, and
+// All queries to and from the new owner are lost. Its silence causes no marker, and
 // the old owner does not keep the series forever.
-func TestNewOwnerOfOlderVersionMarksAlone(t *testing.T) {
+func TestNewOwnerThatGetsNoQueriesMarksAlone(t *testing.T) {
 	runCluster(t, 24, func(c *testCluster) {
 		c.filter = func(from, to string, payload []byte) []byte {
 			messages, _ := handover.Decode(payload)

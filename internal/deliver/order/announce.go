@@ -163,9 +163,9 @@ func (m Message) mayBeWaitingFor(node string) bool {
 }
 
 // isStartupQuery reports whether m is one of the queries with which a process begins, and not one of
-// askSilentMembers. Older versions do not send Started, so all their queries count.
+// askSilentMembers.
 func (m Message) isStartupQuery() bool {
-	return m.Query && (m.Started.IsZero() || m.Sent.Sub(m.Started) < startupWait)
+	return m.Query && m.Sent.Sub(m.Started) < startupWait
 }
 
 // isNotable reports whether m announces a backlog, a stall or a handover.

@@ -6,8 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/protofield"
 )
 
-// fieldBundled repeats in a bundle, once for each message. To a version without bundles, a bundle
-// is the message of a queue without a name, which it ignores.
+// fieldBundled repeats in a bundle, once for each message. No Message has this field.
 const fieldBundled = 100
 
 // AppendToBundle appends an encoded Message to a bundle, which may be empty.

@@ -23,9 +23,5 @@ func FuzzBundle(f *testing.F) {
 		if again := SplitBundle(bundle); !slices.EqualFunc(again, messages, bytes.Equal) {
 			t.Errorf("%q becomes %q", messages, again)
 		}
-
-		if m, err := Decode(bundle); err != nil || m.Queue != "" {
-			t.Errorf("a version without bundles reads %+v, %v", m, err)
-		}
 	})
 }

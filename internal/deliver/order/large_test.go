@@ -133,7 +133,7 @@ func TestDeputiesWithoutDataBypassAnInactiveNode(t *testing.T) {
 	c.checkAllWaitFor(t, "p01")
 }
 
-func TestAnOlderVersionGetsAllHeadsOfALargeCluster(t *testing.T) {
+func TestAPeerWithoutDeputiesGetsAllHeadsOfALargeCluster(t *testing.T) {
 	c := newLargeCluster()
 	c.trackers["p00"].Receive("p50", Message{Sent: at(20)}, at(20))
 	c.run(1)

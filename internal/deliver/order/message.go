@@ -59,7 +59,7 @@ type Message struct {
 }
 
 // listFields returns pointers to the fields of m, by their numbers. The encoding is protobuf, so readers skip
-// unknown fields. Version 0.2.0 reads and writes fields 1 and 2 for loki.write. Times are Unix ms.
+// unknown fields. Times are Unix ms.
 func (m *Message) listFields() []any {
 	return []any{
 		1:  &m.Queue,

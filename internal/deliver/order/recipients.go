@@ -30,7 +30,7 @@ func (t *Tracker) selectListeners(audience []string, m Message, l Local) (listen
 	return listeners
 }
 
-// keepsBacklog reports whether a peer records the backlog in m. An older version always does.
+// keepsBacklog reports whether a peer records the backlog in m. One without KnowsDeputies always does.
 func (t *Tracker) keepsBacklog(name string, m Message) bool {
 	knowsDeputies, hasWritten := t.knowsDeputies[name]
 	return !m.hasDeputies() || m.hasDeputy(name) || (hasWritten && !knowsDeputies)

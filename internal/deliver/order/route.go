@@ -139,7 +139,7 @@ func (t *Tracker) RankSuccessors(nodes []string) []string {
 	}
 	doubt := func(name string) int {
 		switch p := t.peers[name]; {
-		case p == nil && !t.knowsDeputies[name]: // its version may not accept backlogs
+		case p == nil && !t.knowsDeputies[name]: // it may not have this queue
 			return 2
 		case p != nil && p.Quick.IsZero():
 			return 1

@@ -114,10 +114,10 @@ func TestPeerWithoutProgressIsBypassed(t *testing.T) {
 	f("a request fails every 50 s", 120, func(s int, _ *Message, l *Local) { l.ProbeFailed = at(float64(s - s%50)) })
 	f("all probes fail", -1, func(_ int, m *Message, l *Local) { l.Contact = Contact{ProbeFailed: m.Sent} })
 	f("failing every 7 s", 126, func(s int, m *Message, _ *Local) { m.Failing, m.Failed = true, at(float64(s-s%7)) })
-	f("failing, in a build that sends no time", 120, func(_ int, m *Message, _ *Local) { m.Failing = true })
+	f("failing, without a time", 120, func(_ int, m *Message, _ *Local) { m.Failing = true })
 	f("waiting for a third node", -1, func(_ int, m *Message, _ *Local) { m.WaitsFor = "c" })
 	f("waiting for this node", 120, func(_ int, m *Message, _ *Local) { m.WaitsFor = "a" })
-	f("restarting every 8 s", 127, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
+	f("restarting every 8 s", 127, func(s int, m *Message, _ *Local) { m.Query, m.Started = s%8 == 7, at(float64(s-(s+1)%8)) })
 }
 
 func TestDeadPeerIsAwaitedNoLongerThanItsBacklogWasOld(t *testing.T) {

@@ -23,7 +23,7 @@
 //	KEY.tenants/of T.tenant       marks the side queue T: a tenant, "*series* HASH", or "*retry*"
 //	KEY.tenants/KEY, tenant T/    that queue; "*retry*" is the quarantine
 //	KEY.guests/ID NODE.guest      marks a guest queue: a backlog that NODE has handed over
-//	KEY-from-ID/                  that queue; older versions report it as orphaned
+//	KEY-from-ID/                  that queue
 //	tenants.v1/                   a second set of these, for samples with a tenant
 //
 // KEY is the endpoint's name, or else a hash of its URL. An endpoint that gets a name renames its files.

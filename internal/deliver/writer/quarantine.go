@@ -17,7 +17,7 @@ import (
 // The quarantine has records that may lose their order: single items that make the receiver fail, and
 // the records of failing tenants without a queue. A record that fails again moves to its end.
 const (
-	// quarantineLabel names it like the queue of a tenant, so that older versions deliver it too.
+	// quarantineLabel names it like the queue of a tenant. It is part of the stored format.
 	quarantineLabel = "*retry*"
 
 	// QuarantineRetention is the age at which an item that still makes the receiver fail is dropped. It

@@ -20,7 +20,7 @@ import (
 // the failing series of its target. It returns when that queue is empty. If only some series of a queue
 // recover, the others move on in the same way, to a queue of the next level.
 const (
-	// seriesPrefix begins the label of such a queue. Older versions deliver it as that of a tenant.
+	// seriesPrefix begins the label of such a queue. It is part of the stored format.
 	seriesPrefix = "*series* "
 
 	// levelMark is added to the label for each level. maxLevel ends the moves at a receiver that fails at random.

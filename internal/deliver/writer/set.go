@@ -26,7 +26,7 @@ type Handler[C any] interface {
 }
 
 // An Engine has the methods that the Writers of metrics, logs and profiles have in common. A Set
-// implements it. The Writers embed it, so its methods are part of their released API.
+// implements it, and the Writers embed it.
 type Engine interface {
 	// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
 	// It returns nil when every endpoint has stopped. It must be called once.

@@ -47,7 +47,7 @@ type header struct {
 	Batch       int    `json:"batch"`            // counts from 1
 	Offset      int    `json:"offset"`           // of the fragment in the batch
 	Total       int    `json:"total"`            // bytes of the batch
-	Tried       int64  `json:"tried,omitempty"`  // see deliver.Endpoint.SentUpTo; 0: from an older version
+	Tried       int64  `json:"tried,omitempty"`  // see deliver.Endpoint.SentUpTo; 0: unknown
 }
 
 var errTruncated = errors.New("it is truncated")

@@ -54,7 +54,7 @@ func (s *Store) Authorities() *x509.CertPool {
 }
 
 // Generation increases when open connections should be replaced: after a change has had time to reach the peers,
-// and before the previous certificate expires. Peers up to 0.4.0 then reject requests without closing the connection.
+// and before the previous certificate expires.
 func (s *Store) Generation() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

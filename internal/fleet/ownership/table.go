@@ -31,7 +31,7 @@ const LogCheckpointInterval = 3 * time.Second
 // An Entry lists an item in a Table.
 type Entry struct {
 	// ID identifies the item even if its labels, and so Spot.Key, change or differ between nodes.
-	// Messages have it as their Part, unless it equals Spot.Key. Version 0.2.0 ignores the Part.
+	// Messages have it as their Part, unless it equals Spot.Key.
 	ID   uint64
 	Spot owner.Spot
 }

@@ -6,8 +6,7 @@
 //	SECRET
 //	accept: SECRET
 //
-// A secret may span lines, because older versions use the whole file as one. The word none stands for requests
-// without a signature.
+// A secret may span lines. The word none stands for requests without a signature.
 package secrets
 
 import (
