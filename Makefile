@@ -6,14 +6,14 @@ VERSION ?= $(or $(shell ./.ci/version),$(error cannot read the version from CHAN
 COMMIT  ?= $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 DATE    ?= $(shell TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
 MODULE     = github.com/divvy-collector/divvy
-BUILD_INFO = $(MODULE)/internal/cmd/build
+BUILD_INFO = $(MODULE)/cmd/divvy/build
 # The second version is for libraries that read it before main runs.
 LDFLAGS  = -s -w -X $(BUILD_INFO).version=$(VERSION) -X $(BUILD_INFO).commit=$(COMMIT) -X $(BUILD_INFO).date=$(DATE) \
   -X github.com/prometheus/common/version.Version=$(VERSION)
 
 include .ci/flags.mk
 
-# Plain go test skips the tests that need more than Go; see internal/testkit/integration.
+# Plain go test skips the tests that need more than Go; see testkit/testenv/integration.
 export DIVVY_INTEGRATION := 1
 
 # GOFMT runs gofmt on all Go files, also where there is no git, as in an unpacked
@@ -37,15 +37,15 @@ divvy-slim: ## build ./divvy-slim, the small build for hosts; see docs/builds.md
 demo: divvy-slim ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
 	@./divvy-slim demo $(DEMO)
 
-# RUNNER runs steps and tests, and decides whether they have passed; see internal/dev/ci.
+# RUNNER runs steps and tests, and decides whether they have passed; see testkit/ci.
 RUNNER = $(CURDIR)/.cache/ci
 TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 
-.cache/ci: $(wildcard internal/dev/ci/*.go internal/dev/ci/cmd/ci/*.go internal/testkit/stall/*.go)
-	@$(BUILD) -o $@ ./internal/dev/ci/cmd/ci
+.cache/ci: $(wildcard testkit/ci/*.go testkit/ci/cmd/ci/*.go testkit/stall/*.go)
+	@$(BUILD) -o $@ ./testkit/ci/cmd/ci
 
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
-	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/dev/arch
+	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./testkit/arch
 
 # In A,B+C+D, C and then D use the CPU time that the tests of A and then B leave while they wait.
 TEST_STEPS = format divvy-slim promises+unit
@@ -121,7 +121,7 @@ bench-state: build kubeserver .cache/kube-state-metrics .cache/vmagent ## compar
 	$(GO) test ./bench/kubestate -bench . -benchtime 1x -timeout 30m $(BENCH)
 
 update: ## rewrite golden files; read the diff before committing it
-	$(GO) test -short $$(grep -rlE 'flag.Bool\("update"|internal/testkit/script"' --include='*_test.go' --exclude-dir='.?*' . | xargs dirname | sort -u) -update
+	$(GO) test -short $$(grep -rlE 'flag.Bool\("update"|testkit/script"' --include='*_test.go' --exclude-dir='.?*' . | xargs dirname | sort -u) -update
 
 pictures: build ## rewrite the pictures in docs/images; needs Chromium
 	rm -f e2e/ui/screenshots/manual-*.png

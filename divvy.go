@@ -3,8 +3,8 @@
 package divvy
 
 import (
-	"github.com/divvy-collector/divvy/internal/cmd/cli"
-	"github.com/divvy-collector/divvy/internal/cmd/standard"
+	"github.com/divvy-collector/divvy/cmd/divvy/cli"
+	"github.com/divvy-collector/divvy/cmd/divvy/standard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -3,7 +3,7 @@
 .PHONY: $(LONG_STEPS) fuzz
 
 typecheck: ## other platforms and build tags
-	$(GO) build -o .cache/typecheck ./internal/dev/ci/cmd/typecheck
+	$(GO) build -o .cache/typecheck ./testkit/ci/cmd/typecheck
 	.cache/typecheck -tests -tags mongodb,cloudwatch
 	for platform in $(filter-out linux/amd64,$(RELEASED)); do \
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tests -tags mongodb,cloudwatch && \
@@ -34,17 +34,17 @@ SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-d
 SEEDS = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 90m
 
 seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtual time
-	@$(SEEDS) ./internal/testkit/sim -skip ShortageOfCPU
+	@$(SEEDS) ./testkit/sim -skip ShortageOfCPU
 
 starvation: .cache/ci build .cache/prometheus ## paused nodes, CPU limits, 100 real nodes and 250 simulated ones; needs an idle machine
-	@$(SEEDS) ./internal/testkit/sim -run ShortageOfCPU
+	@$(SEEDS) ./testkit/sim -run ShortageOfCPU
 	@$(LONG_E2E) -run 'StarvedCluster|AHundredNodes' -at-once 3
 
 seeds-data: .cache/ci ## more seeds and larger sizes for the other packages
-	@$(SEEDS) $(filter-out ./internal/testkit/sim,$(SEEDED))
+	@$(SEEDS) $(filter-out ./testkit/sim,$(SEEDED))
 
 cortex: .cache/ci .cache/cortex ## rules, alert routes and tenants of remote write with a real Cortex
-	@$(TEST) -- ./rules ./metrics/remote -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'
+	@$(TEST) -- ./kube/rulesync ./metrics/remotewrite -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'
 
 debian: package ## install the package on a bare Debian, and upgrade the first version; needs root
 	@./packaging/debian

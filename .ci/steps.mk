@@ -41,7 +41,7 @@ format: ## check the format of the code
 	@wrong=$$($(GOFMT) -l) || exit 1; test -z "$$wrong" || { echo "run make fmt; it will format:"; echo "$$wrong"; exit 1; }
 
 # This package mostly waits, so it starts first and runs beside the others.
-WAITING = ./fleet/member
+WAITING = ./cluster/member
 
 # REMAINING lists the tests that make unit has skipped or shortened.
 REMAINING = .cache/remaining-tests
@@ -61,7 +61,7 @@ LINT = staticcheck=$$($(GO) tool -n staticcheck) && for module in $(1); do \
 	done
 
 lint: ## vet, staticcheck, the workflows and the list of linked modules
-	@$(call LINT,. packaging e2e/ui e2e/ckit examples/custom internal/dev/tools)
+	@$(call LINT,. packaging e2e/ui e2e/ckit examples/custom .ci/tools)
 	./.ci/workflows
 	./.ci/modules
 

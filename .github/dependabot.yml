@@ -41,7 +41,7 @@ updates:
       - /e2e/prometheus
       - /e2e/ui
       - /examples/custom
-      - /internal/dev/tools
+      - /.ci/tools
       - /packaging
     schedule:
       interval: monthly

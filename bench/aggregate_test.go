@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 func TestMeasurementBeginsBetweenTwoWrites(t *testing.T) {

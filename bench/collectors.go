@@ -46,7 +46,7 @@ func buildCollectors(ctx context.Context, p plan) ([]collector, error) {
 	if err := os.MkdirAll(p.cache, 0o755); err != nil {
 		return nil, err
 	}
-	if err := compileBinary(ctx, collector{dir: p.root, binary: p.cache + "/testbed", source: "./internal/testkit/testbed/cmd/testbed"}); err != nil {
+	if err := compileBinary(ctx, collector{dir: p.root, binary: p.cache + "/testbed", source: "./testkit/testbed/cmd/testbed"}); err != nil {
 		return nil, err
 	}
 	var list []collector

@@ -3,8 +3,8 @@ package main
 import (
 	"path/filepath"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 const testbedTLSAddr = "127.0.0.1:12395"

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/bench/logfarm"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A workload describes the log lines of a scenario and how divvy processes them. The peer always

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/bench/internal/incident"
 	"github.com/divvy-collector/divvy/bench/logfarm"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // A measurement is the cost of one run of one collector.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
 )
 
 // usageSamples holds one sample per second of a process: sizes in MiB under their names in

@@ -8,12 +8,12 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/dev/reference"
-	"github.com/divvy-collector/divvy/internal/testkit/configgen"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/configgen"
+	"github.com/divvy-collector/divvy/testkit/reference"
 )
 
 // listOddValues returns literals that are wrong for many arguments of the same type.

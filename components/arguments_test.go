@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/dev/reference"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/reference"
 )
 
 // A row describes one argument, block or export.

@@ -3,16 +3,17 @@ package components
 import (
 	"slices"
 
+	"github.com/divvy-collector/divvy/components/discovery/platforms"
 	"github.com/divvy-collector/divvy/components/exporter"
+	"github.com/divvy-collector/divvy/components/faro"
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	"github.com/divvy-collector/divvy/components/local"
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/components/loki/extra"
 	"github.com/divvy-collector/divvy/components/otelcol"
+	"github.com/divvy-collector/divvy/components/prometheus"
 	"github.com/divvy-collector/divvy/components/pyroscope"
-	"github.com/divvy-collector/divvy/internal/components/discovery/platforms"
-	"github.com/divvy-collector/divvy/internal/components/faro"
-	"github.com/divvy-collector/divvy/internal/components/local"
-	"github.com/divvy-collector/divvy/internal/components/prometheus"
-	"github.com/divvy-collector/divvy/internal/components/remote"
+	"github.com/divvy-collector/divvy/components/remote"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -27,19 +28,19 @@ func All() []component.Kind {
 		loki.Process(),
 		loki.Relabel(),
 		kubernetes.LokiRules(),
-		loki.SecretFilter(),
+		extra.SecretFilter(),
 		loki.SourceAPI(),
 		loki.SourceFirehose(),
-		loki.SourceEventHubs(),
-		loki.SourceDocker(),
+		extra.SourceEventHubs(),
+		extra.SourceDocker(),
 		loki.SourceFile(),
 		loki.SourceGELF(),
 		loki.SourceHeroku(),
 		loki.SourceJournal(),
-		loki.SourceKafka(),
-		loki.SourceKubernetes(),
-		loki.SourceKubernetesEvents(),
-		loki.SourcePodLogs(),
+		extra.SourceKafka(),
+		extra.SourceKubernetes(),
+		extra.SourceKubernetesEvents(),
+		extra.SourcePodLogs(),
 		loki.SourceSyslog(),
 		loki.SourceWindowsEvent(),
 		loki.Write(),

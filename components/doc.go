@@ -9,7 +9,7 @@
 // To add a component type, write its adapter and add it to All. The tests of the argument tables
 // then report any missing argument.
 //
-// divvy-slim has its own list, in internal/cmd/slim.
+// divvy-slim has its own list, in cmd/divvy/slim.
 //
 // Invariant: Validate rejects an argument that cannot work, with the reason. An accepted argument
 // takes effect, or the comment of its field explains why it does not.

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/configgen"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/configgen"
 )
 
 // Each documented argument can be set in a valid configuration. Constraints beyond its type are in
-// internal/testkit/configgen/hints.txt.
+// testkit/configgen/hints.txt.
 func TestEveryArgumentIsAccepted(t *testing.T) {
 	hints := configgen.DefaultHints()
 	for _, kind := range All() {

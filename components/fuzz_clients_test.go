@@ -14,8 +14,8 @@ import (
 	"go.opentelemetry.io/collector/extension/extensionauth"
 	"go.uber.org/zap"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/otel/members"
+	"github.com/divvy-collector/divvy/otel/loadbalance/members"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // A fuzzedClient makes one request, and reports whether the response has given a result.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/configgen"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/configgen"
 )
 
 func validateText(text string) string {

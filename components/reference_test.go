@@ -11,10 +11,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/components/adapter/listen"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
-	"github.com/divvy-collector/divvy/components/listen"
-	"github.com/divvy-collector/divvy/internal/dev/reference"
+	"github.com/divvy-collector/divvy/testkit/reference"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference")

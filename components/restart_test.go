@@ -20,10 +20,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/divvy-collector/divvy/internal/components/componenttest"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/components/componenttest"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 const writersConfig = `

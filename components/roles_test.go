@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/encoding/alloyjson"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/divvy-collector/divvy/components/componenttest"
 	"github.com/divvy-collector/divvy/exporters/mongodb"
-	"github.com/divvy-collector/divvy/internal/components/componenttest"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A backlog holds the undelivered records of an endpoint: the queue on disk, and the pending records
@@ -141,7 +141,7 @@ func (b *backlog) ackRecords(list []queuedRecord, exported bool) {
 
 	b.pending.remove(list, exported)
 	b.queue.Ack(seqs...)
-	wakeup.Notify(b.acked)
+	syncs.Notify(b.acked)
 }
 
 // releaseRecord frees the payload of a pending record, whose items the parts of a window have now.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // errDrainAbandoned means that the drain has ended early.
@@ -34,7 +34,7 @@ func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int,
 	select {
 	case <-draining:
 		if streak >= maxDrainFailures && elapsed >= drainFailureTime {
-			wakeup.Notify(c.drain.abandoned)
+			syncs.Notify(c.drain.abandoned)
 			return errDrainAbandoned
 		}
 		// The drain has reset the streak, so the backoff starts again at its minimum.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A batch is the content of one request: whole records, or pieces of records.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/deliver/congestion"
 )
 
 // The lanes of a backlog were chosen when it was written, so they are too few for a receiver that

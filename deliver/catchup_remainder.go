@@ -1,6 +1,6 @@
 package deliver
 
-import "github.com/divvy-collector/divvy/queue"
+import "github.com/divvy-collector/divvy/deliver/queue"
 
 // keepRemainders reduces the pending records of the unfinished windows to their undelivered items,
 // so that the next dispatcher or a peer sends no item twice. The dispatcher must have returned.

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/base/atomicfile"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
 )
 
 // A restart repeats the windows that were in flight. If they were divided differently, each request

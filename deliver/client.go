@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/deliver/congestion"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A receiverClient makes all requests of an endpoint, and waits between attempts. It keeps the limits

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/deliver/congestion"
 )
 
 // idleSenderTime is how long a goroutine waits for another lane. A new goroutine has to grow its stack,

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // logDrainAfter is the duration from which a drain is logged.
@@ -53,7 +53,7 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 				e.cfg.Items, e.backlog.queue.Stats().Items,
 				"until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
 		case <-e.drain.abandoned:
-			wakeup.Notify(e.drain.abandoned) // for a further drain
+			syncs.Notify(e.drain.abandoned) // for a further drain
 			return
 		case <-ctx.Done():
 			return

@@ -9,15 +9,15 @@ import (
 	"path"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/congestion"
+	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // Config holds the options that are fixed for the lifetime of an Endpoint.
@@ -196,7 +196,7 @@ func (e *Endpoint) Sync() error { return e.backlog.queue.Sync() }
 func (e *Endpoint) Opened() <-chan struct{} { return e.opened }
 
 // IsOpen reports whether the queue is open, so that appended records survive a crash.
-func (e *Endpoint) IsOpen() bool { return wakeup.IsClosed(e.opened) }
+func (e *Endpoint) IsOpen() bool { return syncs.IsClosed(e.opened) }
 
 // Disk records the result of a write to the queue. It logs when writes start or stop failing.
 func (e *Endpoint) Disk(err error) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs/atomictime"
 )
 
 // A server error, or a rejection without a reason, may come from an outage or from single items. Only

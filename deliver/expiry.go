@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // After a long outage the start of a backlog is older than the receiver accepts, and more of it expires

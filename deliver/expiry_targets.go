@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A receiver with an out-of-order window calls a sample too old if its series has much newer ones, as when

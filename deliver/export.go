@@ -1,7 +1,7 @@
 package deliver
 
 import (
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // exportBytes is the payload size at which Export ends a batch. A batch is in memory as a whole, and

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

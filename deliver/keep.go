@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // Keep runs each endpoint in wanted until it is removed or ctx is done. It returns when all runs

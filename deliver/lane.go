@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A queuedRecord is a record of the queue with its size in a request.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 const (
@@ -78,7 +78,7 @@ func (l *readLimiter) release(list []queuedRecord) {
 		l.used.items -= rec.charge.items
 	}
 	l.ignoresItems = l.ignoresItems && l.used.bytes > 0
-	wakeup.Notify(l.freed)
+	syncs.Notify(l.freed)
 }
 
 // ignoreItems lets the reader use all its memory.
@@ -87,5 +87,5 @@ func (l *readLimiter) ignoreItems() {
 	defer l.mu.Unlock()
 
 	l.ignoresItems = true
-	wakeup.Notify(l.freed)
+	syncs.Notify(l.freed)
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // An orphanedQueue is a queue whose endpoint has changed its URL or was removed from the

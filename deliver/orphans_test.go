@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // An unused queue is reported only if it holds samples.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // pendingRecords holds the records that were read from the queue and are not acknowledged.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/common/version"
 
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

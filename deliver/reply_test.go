@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 func TestRetryAfterIsReadAndBounded(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
+	"github.com/divvy-collector/divvy/deliver/congestion"
 )
 
 // A result is the response that has ended the attempts to send a batch.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A Router moves failing data to other queues, so that it does not delay the rest of its queue. Moved

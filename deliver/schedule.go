@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // idleLaneTime is the time after which an unused lane is removed. It exceeds usual scrape intervals.
@@ -213,7 +213,7 @@ func (s *laneSchedule) addAlarmLocked(ln *lane, at time.Time) {
 	}
 }
 
-func (s *laneSchedule) isDraining() bool { return wakeup.IsClosed(s.client.drain.started) }
+func (s *laneSchedule) isDraining() bool { return syncs.IsClosed(s.client.drain.started) }
 
 // Hurry ends the wait of the appended records for others: see Config.Wait.
 func (e *Endpoint) Hurry() { e.client.hurried.Set(e.End()) }

@@ -3,9 +3,9 @@ package deliver
 import (
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/atomicfile"
-	"github.com/divvy-collector/divvy/internal/base/atomictime"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/vfs"
 )
 
 // mixedFile in the queue's directory has the time of a mixedState, in the format of RFC 3339. It is only a

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A strictReceiver stores a request whole or not at all, and only in order.
@@ -78,7 +78,7 @@ func newScrapes(scrapes, targets, series int) (p []Piece) {
 
 // A killed process has delivered the start of the request, and some series have a second writer.
 func TestSearchDeliversAllValidPieces(t *testing.T) {
-	for seed := range long.Pick[uint64](200, 5000) {
+	for seed := range testenv.Pick[uint64](200, 5000) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		p := newScrapes(1+rnd.IntN(6), 1+rnd.IntN(4), 1+rnd.IntN(100))
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/deliver/congestion"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A batchSender delivers batches. It retries each one, and divides it or has it searched, until all

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // The age at which a change of the senders cancels a request is twice the receiver's latency,
@@ -72,7 +72,7 @@ func (c *senderControl) suspend() (resume func()) {
 type suspension struct{ stopped, resumed chan struct{} }
 
 // Interrupt cancels the requests in progress and sends their records again at once.
-func (e *Endpoint) Interrupt() { wakeup.Notify(e.control.interrupts) }
+func (e *Endpoint) Interrupt() { syncs.Notify(e.control.interrupts) }
 
 // runSenders runs a dispatcher until ctx is done, and replaces it after each request on the channels
 // of c.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // Versions up to 0.4.0 kept rejected series in a side queue next to the queue. It is only read now. Each

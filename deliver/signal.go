@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A Signal implements the parts that differ between metrics, profiles and logs: posting records,

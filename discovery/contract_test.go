@@ -13,8 +13,8 @@ import (
 
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/discovery/discoverytest"
 	"github.com/divvy-collector/divvy/discovery/lists"
-	"github.com/divvy-collector/divvy/discovery/sdtest"
 )
 
 // encodeGroup returns one target group in the JSON format of file and HTTP discovery.
@@ -30,9 +30,9 @@ func encodeGroup(addresses []string) []byte {
 }
 
 func TestFileProviderContract(t *testing.T) {
-	sdtest.TestProvider(t, func(t *testing.T) sdtest.Source {
+	discoverytest.TestProvider(t, func(t *testing.T) discoverytest.Source {
 		path := filepath.Join(t.TempDir(), "targets.json")
-		return sdtest.Source{
+		return discoverytest.Source{
 			Config: &lists.Files{Paths: []string{path}, Every: 20 * time.Millisecond},
 			Set: func(t *testing.T, addresses ...string) {
 				t.Helper()
@@ -49,7 +49,7 @@ func TestFileProviderContract(t *testing.T) {
 }
 
 func TestHTTPProviderContract(t *testing.T) {
-	sdtest.TestProvider(t, func(t *testing.T) sdtest.Source {
+	discoverytest.TestProvider(t, func(t *testing.T) discoverytest.Source {
 		var body atomic.Value
 		body.Store(encodeGroup(nil))
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -58,7 +58,7 @@ func TestHTTPProviderContract(t *testing.T) {
 			_, _ = w.Write(body.Load().([]byte))
 		}))
 		t.Cleanup(srv.Close)
-		return sdtest.Source{
+		return discoverytest.Source{
 			Config: &lists.Server{URL: srv.URL, Every: 20 * time.Millisecond, HTTP: config.DefaultHTTPClientConfig},
 			Set:    func(_ *testing.T, addresses ...string) { body.Store(encodeGroup(addresses)) },
 		}

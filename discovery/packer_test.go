@@ -14,8 +14,8 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
 // A fakePackedDiscoverer is both a configuration and its targetlist.Discoverer. It forwards the

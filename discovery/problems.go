@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // Problems lists the errors that prevent a component from finding all of its targets.

@@ -20,10 +20,10 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
-	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/condition/conditiontest"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
 // A discovererFunc adapts a function to sd.Config and sd.Discoverer.

@@ -18,13 +18,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed/senders"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed/senders"
 )
 
 // sourceTypes names the component of senders.Node that receives each input, by the start of its name.
@@ -35,7 +35,7 @@ var sourceTypes = map[string]string{
 }
 
 // countedElsewhere are the components that need a server or scrape continuously. The tests of
-// components/loki and of the packages that scrape check their counts. k8sattributes is counted by
+// components/loki/extra and of the packages that scrape check their counts. k8sattributes is counted by
 // the code that all processors share.
 var countedElsewhere = []string{
 	"prometheus.scrape", "prometheus.operator.", "pyroscope.scrape", "otelcol.processor.k8sattributes",

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 var ageingTime = flag.Duration("ageing", 45*time.Minute, "duration of TestAgeing")
@@ -41,7 +41,7 @@ var lastingNodes = []string{"a", "b"}
 // The load is constant, while targets, series, tenants, files, components, nodes and credentials keep changing
 // and the receivers have outages. No data is lost, and the use of resources levels off.
 func TestAgeing(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	a := &ageingCluster{
 		cluster:     newCluster(t, 2),
 		third:       2,

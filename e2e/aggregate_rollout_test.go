@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Raw series pass until the last node has loaded the component, and again as soon as the first removes it.
 func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	t.Parallel()
 
 	a := startRawShop(t)
@@ -24,7 +24,7 @@ func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
 }
 
 func TestAggregatesAreExactThroughARollbackAnUpgradeAndAStop(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	forEachRelease(t, oldestPeer, checkAggregatesThroughRollback)
 }
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // The generations of the pods of a shop, in the order in which the tests add them.
@@ -49,7 +49,7 @@ func TestAggregatesAreExactThroughChurnRestartsAnOutageAndAKill(t *testing.T) {
 // The same holds with the default delay, a slow receiver, loans, reloads, a restart of all nodes, and
 // the return of a killed node with its old state.
 func TestAggregatesAreExactThroughLoansReloadsAndARestartOfAllNodes(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	t.Parallel()
 	a := newAggregateCluster(t, aggregateTiming{scrape: 5 * time.Second, interval: 10 * time.Second, delay: 15 * time.Second})
 	for _, name := range aggregateNodes {

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 // Grafana Alloy and divvy produce the same series from the same objects and configuration. Alloy

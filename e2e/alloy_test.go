@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // alloyDetectionTimeout is how long Alloy may take to remove a node that was killed just after

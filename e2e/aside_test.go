@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // takeoverTimeout is the time within which the targets of a faulty node get a healthy owner.
@@ -105,7 +105,7 @@ func TestFlappingNodeCostsNoSlotAfterTheSecondFlap(t *testing.T) {
 	flap()
 	flap()
 	from := c.awaitAside("c", "it has repeatedly lost contact with its peers")
-	for range long.Pick(2, 3) {
+	for range testenv.Pick(2, 3) {
 		flap()
 	}
 	c.checkReturn(from, func() {}, "a", "b", "c")
@@ -124,7 +124,7 @@ func TestNoSlotMovesForAdviceOrASharedFault(t *testing.T) {
 	c.awaitProblem("c: it cannot connect to targets .*; it does not step aside because --cluster.stand-aside is advise")
 	c.net.blockPort(0, -1, port)
 	c.net.blockPort(1, -1, port)
-	c.wait(long.Pick(45*time.Second, takeoverTimeout))
+	c.wait(testenv.Pick(45*time.Second, takeoverTimeout))
 	for _, name := range []string{"a", "b", "c"} {
 		if lines := c.node(name).grepLog("steps aside"); len(lines) > 0 || !c.hasConverged("a", "b", "c") {
 			t.Errorf("%s has stepped aside: %s", name, lines)
@@ -195,7 +195,7 @@ func (c *cluster) awaitAside(name, reason string) time.Time {
 func (c *cluster) checkReturn(from time.Time, repair func(), names ...string) {
 	c.t.Helper()
 	c.wait(time.Until(from.Add(3 * slotInterval)))
-	if long.Pick(true, false) {
+	if testenv.Pick(true, false) {
 		return
 	}
 	repair()

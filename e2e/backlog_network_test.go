@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A node that cannot reach the receiver delivers through a peer, and directly once it can again.
@@ -14,7 +14,7 @@ func TestNodeWithoutRouteToReceiverDeliversThroughPeer(t *testing.T) {
 	b := newBacklogCluster(newCluster(t, 3), threeOwners)
 	b.startNodes("a", "b", "c")
 	b.proxy.useDisconnects()
-	for range long.Pick(1, 3) {
+	for range testenv.Pick(1, 3) {
 		b.proxy.setFault(func(node string) bool { return node == "a" })
 		b.waitUntil(backlogTimeout, "a names the peer that sends for it", func() bool {
 			return slices.Contains([]string{"b", "c"}, b.node("a").readQueue().Via)
@@ -50,7 +50,7 @@ func TestAllSeriesAreCurrentAfterNetworkSplit(t *testing.T) {
 	for _, cut := range cuts {
 		b.net.cutLink(cut[0], cut[1])
 	}
-	b.wait(max(*split, long.Pick(0, time.Minute)))
+	b.wait(max(*split, testenv.Pick(0, time.Minute)))
 	b.waitUntil(backlogTimeout, "the two sides write conflicting samples", func() bool { return len(b.proxy.listRejections()) > 0 })
 	for _, cut := range cuts {
 		b.net.restoreLink(cut[0], cut[1])

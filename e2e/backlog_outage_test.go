@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	balancing "github.com/divvy-collector/divvy/fleet/balance"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	balancing "github.com/divvy-collector/divvy/cluster/balance"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Owners of the targets in clusters of two and three nodes, and of two nodes with uneven loads.
@@ -22,7 +22,7 @@ const (
 // change of ownership places barriers.
 func (b *backlogCluster) extendOutage() {
 	b.t.Helper()
-	b.wait(long.Pick(0, 70*time.Second))
+	b.wait(testenv.Pick(0, 70*time.Second))
 }
 
 // During one outage a node joins, another is killed and restarts with its disk, and a third leaves
@@ -64,7 +64,7 @@ func TestKillOfAJoiningNodeDuringOutageLosesNoSamples(t *testing.T) {
 // Each change happens alone, so that no later change can repair its damage. The node with the
 // newest samples of the moved targets is the first to reach Prometheus again.
 func TestSingleChangeDuringOutageLosesNoSamples(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	t.Parallel()
 	f := func(name string, nodes []string, change func(*backlogCluster)) {
 		t.Run(name, func(t *testing.T) {
@@ -116,8 +116,8 @@ func TestRollingRestartWithEmptyDisksDuringOutageLosesNoSamples(t *testing.T) {
 // takes over 20 s, so only make long has a third node.
 func restartAllDuringOutage(t *testing.T, whileStopped func(*divvy)) {
 	t.Helper()
-	names := long.Pick([]string{"a", "b"}, []string{"a", "b", "c"})
-	b := newBacklogCluster(newCluster(t, len(names)), long.Pick(twoOwners, threeOwners))
+	names := testenv.Pick([]string{"a", "b"}, []string{"a", "b", "c"})
+	b := newBacklogCluster(newCluster(t, len(names)), testenv.Pick(twoOwners, threeOwners))
 	b.startNodes(names...)
 	b.startOutage()
 	b.extendOutage()
@@ -196,7 +196,7 @@ func TestBalancerMovesNothingWhileNodesHaveBacklogs(t *testing.T) {
 	}
 	b.proxy.setFault(nil)
 	b.requireNoLoss()
-	if long.Pick(false, true) {
+	if testenv.Pick(false, true) {
 		b.waitForPlan("the balancer resumes after the outage", func(s *balancing.State) bool { return s.Acts })
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func TestBacklogOfNonMemberIsRejected(t *testing.T) {
@@ -24,7 +24,7 @@ func TestBacklogOfNonMemberIsRejected(t *testing.T) {
 	if code, text := a.postBacklog("b"); code != http.StatusUnprocessableEntity || !strings.Contains(text, "decode a backlog") {
 		t.Errorf("the response to a member is %d %q; want 422 with an error of the decoder", code, text)
 	}
-	if long.Pick(false, true) { // a node that has left remains known for about a minute
+	if testenv.Pick(false, true) { // a node that has left remains known for about a minute
 		c.node("b").stop()
 		c.waitUntil(membershipTimeout, "a rejects the former member", func() bool {
 			_, text := a.postBacklog("b")

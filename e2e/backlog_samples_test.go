@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Selectors of the series that the targets expose, and of the one that numbers their scrapes.

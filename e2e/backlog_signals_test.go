@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // signalsConfig has the host and the node's ports for lines, profiles and spans as parameters.
@@ -120,7 +120,7 @@ func TestLeavingNodesHandOverLogsProfilesAndTraces(t *testing.T) {
 	s.backend.setFault(rejectAll)
 	for i, leaving := range names[:2] {
 		for _, name := range names[i:] {
-			s.sendItems(name, long.Pick(20, 1000))
+			s.sendItems(name, testenv.Pick(20, 1000))
 		}
 		c.node(leaving).stop()
 		c.node(leaving).deleteStorage()

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // newSlowCluster returns a cluster whose requests take a second. They are so small that one sender
@@ -62,11 +62,11 @@ func TestChangesDuringAndAfterAnOutageOfASlowPrometheusLoseNoSamples(t *testing.
 	}
 
 	f("after", func(b *backlogCluster) {
-		b.wait(long.Pick(20*time.Second, 2*time.Minute))
+		b.wait(testenv.Pick(20*time.Second, 2*time.Minute))
 		b.proxy.setFault(nil)
 		b.changeAllNodes()
 	})
-	if long.Pick(false, true) {
+	if testenv.Pick(false, true) {
 		f("during", func(b *backlogCluster) {
 			b.changeAllNodes()
 			b.endOutage("b")

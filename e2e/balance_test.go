@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Five nodes share targets, one of which is half of a node's share. They lend targets to each other
@@ -95,7 +95,7 @@ func upgradeWithLoans(t *testing.T, old release) {
 // A ckit node, as in Alloy, joins nodes that have loans. It gets its share, which no other node
 // scrapes, and each remaining target is scraped once.
 func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	t.Parallel()
 	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}

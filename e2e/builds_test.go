@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Each node changes its build while the receiver is down, so queues and handovers cross the builds.

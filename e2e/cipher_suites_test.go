@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // rsaClients has a client of each kind. SUITES stands for their setting, and HOST for the server.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/try/compare"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+	"github.com/divvy-collector/divvy/try/compare"
 )
 
 const comparedConfig = `
@@ -193,7 +193,7 @@ func TestCompareNamesOnlyPlantedDifferences(t *testing.T) {
 
 	var trials sync.WaitGroup
 	trials.Go(func() { c.check(plantedEdits, 1, plantedDifferences) })
-	for range long.Pick(1, 10) {
+	for range testenv.Pick(1, 10) {
 		trials.Go(func() { c.check(nil, 0, nil) })
 		c.wait(1300 * time.Millisecond) // each begins at another phase of the scrapes and of the pods
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Values of protobuf_message.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // The real Collectors, as targets of the Makefile.
@@ -56,7 +56,7 @@ type contribFixture struct {
 
 // compareWithCollector checks that each case gives the same output in a Collector and in divvy.
 func compareWithCollector(t *testing.T, target string, cases []contribCase) {
-	long.Require(t)
+	testenv.Require(t)
 	collector := buildProgram(t, target)
 	t.Parallel()
 

@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 func TestContribCollectorReceivesTheSameData(t *testing.T) {

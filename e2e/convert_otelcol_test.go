@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const collectorConfig = `
@@ -47,7 +47,7 @@ func (s *spanRecorder) Export(ctx context.Context, r ptraceotlp.ExportRequest) (
 }
 
 func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	collector := buildProgram(t, ".cache/otelcol")
 	t.Parallel()
 	const spans = 20

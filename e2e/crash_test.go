@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // commitLag is the age at which a scrape survives kill -9: 250 ms for the commit, 130 ms for

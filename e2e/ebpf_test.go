@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/pprof/profile"
 
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // startBusyProgram runs a shell command that builds the program $0, starts that, and returns its process ID.
@@ -33,7 +33,7 @@ func startBusyProgram(t *testing.T, build string) int {
 }
 
 // listStacks returns a line for each sample: its service, its team and its functions, the leaf first.
-func listStacks(t *testing.T, pushes []profileserver.Push) string {
+func listStacks(t *testing.T, pushes []pyroscope.Push) string {
 	var out strings.Builder
 	for _, push := range pushes {
 		p, err := profile.ParseData(push.Raw)
@@ -59,7 +59,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 	const compile = `gcc -O2 -fomit-frame-pointer -o "$0" testdata/busy/busy.c`
 	inGo, inC := startBusyProgram(t, `go build -ldflags=-s -o "$0" testdata/busy/busy.go`), startBusyProgram(t, compile)
 	stripped := startBusyProgram(t, compile+` -no-pie && objcopy --only-keep-debug "$0" "$0.debug" && objcopy -S --add-gnu-debuglink="$0.debug" "$0"`)
-	fx, receiver := newFixture(t, testbed.FleetConfig{Targets: 1}), profileserver.New()
+	fx, receiver := newFixture(t, testbed.FleetConfig{Targets: 1}), pyroscope.New()
 	defer fx.serve(fx.host+":24040", receiver).Close()
 	defer func() {
 		if t.Failed() {
@@ -105,7 +105,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 
 // checkProfilesSurviveOutage reloads and kills divvy while the receiver fails. After the restart the
 // profiler is gone, so all further profiles come from the queue.
-func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
+func checkProfilesSurviveOutage(d *divvy, receiver *pyroscope.Server) {
 	receiver.SetStatusFunc(func(*http.Request) int { return http.StatusServiceUnavailable })
 	config, err := os.ReadFile(d.path("config.alloy"))
 	if err != nil {

@@ -11,16 +11,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/dev/reference"
-	"github.com/divvy-collector/divvy/internal/testkit/configgen"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/configgen"
+	"github.com/divvy-collector/divvy/testkit/reference"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Every number, size and duration gets 0, -1, the smallest and huge values. With each value that
 // is valid the component runs, first with a server that works and then with one that fails.
 func TestEveryValidExtremeValueRuns(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	if !enterSandbox(t) {
 		return
 	}

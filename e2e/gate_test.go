@@ -15,9 +15,9 @@ import (
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const gateConfig = `
@@ -242,13 +242,13 @@ func (c *faultyFleet) checkChange(change gateChange, byRestart bool, flags strin
 // Each harmless change also reverts the harmful one before it, and must pass with the first baseline.
 func TestGateJudgesChangesInAFaultyFleet(t *testing.T) {
 	t.Parallel()
-	for _, method := range long.Pick([]string{"restart"}, []string{"restart", "reload"}) {
+	for _, method := range testenv.Pick([]string{"restart"}, []string{"restart", "reload"}) {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
 			c := startFaultyFleet(t, "")
 			flags := c.saveBaseline()
 
-			for i := range long.Pick(1, len(harmfulChanges)) {
+			for i := range testenv.Pick(1, len(harmfulChanges)) {
 				c.checkChange(harmfulChanges[i], method == "restart", flags)
 				c.checkChange(harmlessChanges[i], method == "restart", flags)
 			}

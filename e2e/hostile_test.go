@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Targets with invalid responses are down, and other targets are unaffected.

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A hundred nodes use half of two cores at rest, and all of them after each change. Scrapes may then be late,
 // so they have the usual interval and timeout.
 func TestAHundredNodesCostNoMoreEachAndMissNoSlot(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	c := newCluster(t, 100)
 	c.interval = 15 * time.Second
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 func TestKafkaLogsInWithTokens(t *testing.T) {

@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
-	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/base/kafkalogin"
+	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // Two members read lines while Loki is down. One reloads, the other is killed and comes back.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // An outage lasts longer than the receiver's out-of-order window while logs change owners: one node

@@ -11,9 +11,9 @@ import (
 	core "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // eventNamespaces is how many namespaces the nodes share.

@@ -9,7 +9,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 // renderChartConfig returns the configuration that the chart writes for the given values.

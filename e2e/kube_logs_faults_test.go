@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 var longTrouble = flag.Bool("long-trouble", false, "in TestKubernetesLogs…, the API server is down for 60 s, a balancer closes connections every 20 s, a label changes every 10 s and a container crashes for 10 minutes")

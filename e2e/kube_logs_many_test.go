@@ -13,10 +13,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 var (

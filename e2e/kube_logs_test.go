@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 var logPods = flag.Int("log-pods", 30, "how many pods write logs in TestKubernetesLogs…")

@@ -16,7 +16,7 @@ import (
 	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 // readManifestFlags returns the StatefulSet's flags for a node whose peers are at addrs. It omits
@@ -68,7 +68,7 @@ func TestManifestsFitTogether(t *testing.T) {
 		t.Fatalf("no %s", flag)
 		return ""
 	}
-	const leaving = 15 * time.Second // at most, see internal/cmd/node
+	const leaving = 15 * time.Second // at most, see cmd/divvy/node
 	drain, err := time.ParseDuration(value("--feature.component-shutdown-deadline"))
 	check(t, err)
 	if grace := time.Duration(*spec.TerminationGracePeriodSeconds) * time.Second; grace < leaving+drain {

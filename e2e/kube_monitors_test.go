@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 // formatPodMonitorsConfig returns a component that scrapes the PodMonitors in namespaces.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 const (
@@ -191,7 +191,7 @@ pyroscope.write "out" {
 
 // Each pod is profiled once in each slot while a node joins and another one leaves.
 func profiledPodsAreShared(t *testing.T, api *kubetest.Server) {
-	k, server := newSharedKube(t, api, "zone"), profileserver.New()
+	k, server := newSharedKube(t, api, "zone"), pyroscope.New()
 	listener := k.fixture.serve(k.host+":24040", server)
 	t.Cleanup(func() { listener.Close() })
 	discovery, _, _ := strings.Cut(describeSharedDiscovery(k.namespace, true), "prometheus.scrape")

@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/kube-state-metrics/v2/pkg/options"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // programScrapeConfig gives the series of the real program the labels of the exporter's series,
@@ -30,7 +30,7 @@ prometheus.scrape "program" {
 `
 
 func TestKubernetesStateEqualsKubeStateMetrics(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	t.Parallel()
 	api := kubetest.Start(t)
 	installManifests(t, api)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // readCPUTime returns the processor time that the process has used.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // blocksConfig has a multiline stage that holds each block until the next one starts.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // A logFixture is a fixture with a receiver of lines, and a divvy that reads files.

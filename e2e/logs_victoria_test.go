@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // A victoriaLogs is a VictoriaLogs server behind a proxy that can fail. It stores a repeated line

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 var (

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/deploy/mixin"
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // A running cluster exposes every metric, label and matcher value that the alerts, rules and

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/atomicfile"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const (
@@ -116,7 +116,7 @@ func TestNewCredentialsCostNoSlot(t *testing.T) {
 
 // These are the three rolling restarts of the manual.
 func TestAddingASecretCostsNoSlot(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	names := []string{"a", "b", "c"}
 	c, from := startCluster(t, names...)
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // errorSampling is the configuration of each node. It keeps the traces that have an error.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // keepAllSampling is the configuration of each node. It keeps every trace, and appends the node's

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed/senders"
+	"github.com/divvy-collector/divvy/testkit/testbed/senders"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 var overloadFor = flag.Duration("overload", 10*time.Minute, "duration of the test with nodes of 256 MiB")
@@ -29,7 +29,7 @@ const containerMiB = 256
 
 // Each node gets every kind of overload at every listener, while one target has two million series.
 func TestOverloadedNodesStayWithinTheirMemoryAndMissNoSlot(t *testing.T) {
-	long.Require(t) // the packages of the listeners test their limits in make ci
+	testenv.Require(t) // the packages of the listeners test their limits in make ci
 	c, names := newCluster(t, 3), []string{"a", "b", "c"}
 	var exploded atomic.Bool
 	var page []byte

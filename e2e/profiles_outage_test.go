@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // During a server outage, pushed profiles do not accumulate in memory. Accepted profiles survive
@@ -67,7 +67,7 @@ pyroscope.write "out" {
 	if grown > idle+120 {
 		t.Errorf("the process grew from %d to %d MiB", idle, grown)
 	}
-	server := profileserver.New()
+	server := pyroscope.New()
 	listener, err := testbed.Serve(fx.host+":24040", 0, server)
 	if err != nil {
 		t.Fatal(err)

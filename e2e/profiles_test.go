@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/pprof/profile"
 
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 const (
@@ -109,7 +109,7 @@ type profileSummary struct {
 
 // summariseProfiles returns the pushed profiles by process and type, in time order. Duplicates with
 // the same ID count once.
-func summariseProfiles(t *testing.T, pushes []profileserver.Push) map[string][]profileSummary {
+func summariseProfiles(t *testing.T, pushes []pyroscope.Push) map[string][]profileSummary {
 	t.Helper()
 	out, seen := map[string][]profileSummary{}, map[string]bool{}
 	for _, push := range pushes {
@@ -159,7 +159,7 @@ func sumValues(p *profile.Profile, kind, function string) (sum int64) {
 func TestProfilesAddUpDuringMembershipChanges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	server := profileserver.New()
+	server := pyroscope.New()
 	listener, err := testbed.Serve(c.host+":24040", 0, server)
 	if err != nil {
 		t.Fatal(err)

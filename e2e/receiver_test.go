@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // A receiver that refuses connections only delays the samples.

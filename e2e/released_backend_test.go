@@ -23,9 +23,9 @@ import (
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // deliveries has the items that a backend has accepted, in the order of their arrival. A key
@@ -95,7 +95,7 @@ type storageBackend struct {
 	fault    backendFault // nil: none
 	loki     *loki.Loki
 	metrics  map[string]*writeRecorder // by tenant
-	profiles *profileserver.Server
+	profiles *pyroscope.Server
 	otlp     deliveries
 	earlier  deliveries // accepted from the first program
 }
@@ -141,7 +141,7 @@ func (b *storageBackend) reset() {
 	b.fault, b.otlp = nil, deliveries{}
 	b.loki = loki.New(loki.Config{MaxAge: anyAge, MaxAhead: anyAge})
 	b.metrics = map[string]*writeRecorder{}
-	b.profiles = profileserver.New()
+	b.profiles = pyroscope.New()
 	b.earlier = nil
 }
 
@@ -333,6 +333,6 @@ func formatLokiLine(line loki.Line) string {
 }
 
 // formatProfile returns the ID, the content type and the bytes of a profile.
-func formatProfile(p profileserver.Push) string {
+func formatProfile(p pyroscope.Push) string {
 	return fmt.Sprintf("id=%s type=%s %s", p.ID, p.Header.Get("Content-Type"), p.Raw)
 }

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // clusterCases has the formats that only a member of a cluster writes. The second program runs alone.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 var (

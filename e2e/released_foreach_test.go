@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
 )
 
 // foreachCases has the storage of components in a foreach over objects without an id. 0.4.0 names

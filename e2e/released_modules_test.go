@@ -16,7 +16,7 @@ import (
 	collectorv1 "github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1"
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
 
-	"github.com/divvy-collector/divvy/pipeline/clone/clonetest"
+	"github.com/divvy-collector/divvy/pipeline/gitclone/gittest"
 )
 
 // moduleCases has the cached configurations and the directories of components in modules. The
@@ -67,7 +67,7 @@ func queueModuleLine(s *storageFixture, config string) {
 // writeGitCheckout imports a module and deletes its repository. The endpoint of the module has
 // no name, so its queue is in a directory that is named by a hash of the URL.
 func writeGitCheckout(s *storageFixture) {
-	repo := clonetest.New(s.t)
+	repo := gittest.New(s.t)
 	unnamed := strings.Replace(lokiWriteConfig("out"), `name               = "main"`, "", 1)
 	repo.Commit("logs.alloy", `declare "logs" {`+lokiAPIConfig+unnamed+"}\n")
 	queueModuleLine(s, fmt.Sprintf(`

@@ -14,9 +14,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
-	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
 )
 
 // positionCases has the positions of the loki.source components. The second program has a new

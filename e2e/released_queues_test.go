@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
 )
 
 // queueCases has the queues of loki.write, prometheus.remote_write and pyroscope.write.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // The commits of the released builds.
@@ -35,9 +35,9 @@ func isAtLeast(release, oldest string) bool {
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	if commit != latestRelease {
-		long.Require(t)
+		testenv.Require(t)
 	}
-	return buildProgram(t, long.Pick(".cache/rebuilt-", ".cache/divvy-")+commit)
+	return buildProgram(t, testenv.Pick(".cache/rebuilt-", ".cache/divvy-")+commit)
 }
 
 // A release is a released build of divvy.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/value"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Each reload renames the series on some of three ways to the receiver. Exactly these get a staleness marker.

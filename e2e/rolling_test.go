@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A cluster is upgraded from a released build node by node, and then rolled back. Targets move
@@ -23,7 +23,7 @@ func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
 // upgradeAndRollBack replaces the nodes of a release, and then restores them.
 func upgradeAndRollBack(t *testing.T, old release) {
 	c := newCluster(t, 2)
-	server := profileserver.New()
+	server := pyroscope.New()
 	listener := c.serve(c.host+":24040", server)
 	t.Cleanup(func() { listener.Close() })
 	list := c.runProfiled()
@@ -93,7 +93,7 @@ func TestRollingRestartOfTwentyNodesCostsNoSlot(t *testing.T) {
 func TestRollingRestartOfFiftyNodesCostsNoSlot(t *testing.T) { restartInBatches(t, 50, 1) }
 
 func restartInBatches(t *testing.T, nodes, rounds int) {
-	long.Require(t)
+	testenv.Require(t)
 	names := nameNodes(nodes)
 	c := newCluster(t, len(names)) // not in parallel: the nodes use most of the machine
 	launched := time.Now()

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/internal/dev/reference"
-	"github.com/divvy-collector/divvy/internal/testkit/configgen"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/configgen"
+	"github.com/divvy-collector/divvy/testkit/reference"
 )
 
 // A variant is a generated component with one argument of interest, and the components that send

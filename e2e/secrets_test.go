@@ -20,18 +20,18 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/dev/reference"
-	"github.com/divvy-collector/divvy/internal/testkit/configgen"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/configgen"
+	"github.com/divvy-collector/divvy/testkit/reference"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Every secret argument, header and URL of every component gets credentials with a marker of its
 // own. The components run against servers that fail, and no output of divvy may have a marker.
 func TestEveryPlantedSecretStaysHidden(t *testing.T) {
 	const refuse = 0
-	for _, status := range long.Pick([]int{http.StatusBadRequest}, []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusInternalServerError, refuse}) {
+	for _, status := range testenv.Pick([]int{http.StatusBadRequest}, []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusInternalServerError, refuse}) {
 		t.Run(strings.ReplaceAll(cmp.Or(http.StatusText(status), "Refused"), " ", ""), func(t *testing.T) {
 			if !enterSandbox(t) {
 				return
@@ -105,7 +105,7 @@ func searchForSecrets(t *testing.T, s *fakeServer) {
 
 	masks := strings.Count(log, "(redacted)")
 	t.Logf("%d markers in %d components; %d masks in the log", len(m.origins), len(loaded), masks)
-	if *startOnly == "" && (len(m.origins) < long.Pick(300, 800) || masks < 100 || !strings.Contains(string(s.readSink("/metrics")), "redis_up")) {
+	if *startOnly == "" && (len(m.origins) < testenv.Pick(300, 800) || masks < 100 || !strings.Contains(string(s.readSink("/metrics")), "redis_up")) {
 		t.Error("too few secrets were planted or quoted in errors, or the series of exporters have not arrived")
 	}
 }
@@ -164,7 +164,7 @@ func generateSecrets(f *variantFactory, m *secretMarkers) (variants []variant) {
 		}
 		isShared := sharedName.MatchString(a.Path())
 		counts[a.Path()]++
-		if isShared && counts[a.Path()] > long.Pick(3, math.MaxInt) {
+		if isShared && counts[a.Path()] > testenv.Pick(3, math.MaxInt) {
 			return
 		}
 		for _, value := range slices.Compact([]string{value, strings.Replace(value, "/x?token=$URLSECRET", "", 1), strings.Replace(value, "user:$URLSECRET@", "", 1)}) {

@@ -15,10 +15,10 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/prom"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers"
+	"github.com/divvy-collector/divvy/testkit/receivers/prom"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 var (
@@ -60,7 +60,7 @@ func TestSoakLosesNoAcceptableSamples(t *testing.T) {
 // A fifth of the series is always rejected for its labels. After the first minute that adds at most
 // half to the number of requests.
 func TestSoakSteadyRejectionCostsFewRequests(t *testing.T) {
-	long.Require(t) // metrics/remote checks the same in virtual time
+	testenv.Require(t) // metrics/remotewrite checks the same in virtual time
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed/senders"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed/senders"
 )
 
 // stalledSenders is more than any listener has processors, permits or maximum messages in its budget.

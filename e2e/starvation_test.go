@@ -14,10 +14,10 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // pauseInTurn pauses each node once in each period, and returns after that many rounds.
@@ -69,7 +69,7 @@ func TestPausesOfAllNodesCostNoSlot(t *testing.T) {
 }
 
 func TestStarvedClustersStoreTheirSlotsInPrometheus(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	f := func(nodes int, pause, period time.Duration) {
 		t.Run(fmt.Sprint(nodes, " nodes ", pause, " of ", period), func(t *testing.T) {
 			t.Parallel()
@@ -289,7 +289,7 @@ func (c *cluster) checkShortage() (codes []condition.Code) {
 // Each node may use the CPU time for half of the scrapes of a fifth of the targets. The single nodes run
 // beside the cluster, because the speed of a machine varies.
 func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 
 	var limit float64
 	t.Run("single nodes stay current", func(t *testing.T) {

@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // forEachExtent runs a test for a fault on one, two and all of three nodes.
 func forEachExtent(t *testing.T, test func(c *cluster, names, faulty []string)) {
-	long.Require(t)
+	testenv.Require(t)
 	t.Parallel()
 
 	names := nameNodes(3)
@@ -29,7 +29,7 @@ func forEachExtent(t *testing.T, test func(c *cluster, names, faulty []string)) 
 
 func TestStarvedClustersServeTheSlotsOfProfiles(t *testing.T) {
 	forEachExtent(t, func(c *cluster, names, faulty []string) {
-		server := profileserver.New()
+		server := pyroscope.New()
 		listener := c.serve(c.host+":24040", server)
 		c.t.Cleanup(func() { listener.Close() })
 
@@ -68,7 +68,7 @@ var memoryRejection = regexp.MustCompile(`(?m)^divvy_memory_rejections_total\{.*
 
 // The faulty nodes have a target of their own that exceeds their memory.
 func TestStarvedClustersWithoutMemoryMissNoSlot(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 
 	var page []byte
 	for i := range 1_000_000 {

@@ -20,9 +20,9 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const (
@@ -120,7 +120,7 @@ func (u *unevenCluster) configureNodes(names []string) {
 	}
 	for _, name := range names {
 		// Balancing is on by default. make long keeps its period of a minute.
-		u.node(name).currentArgs = long.Pick([]string{"--cluster.balance-interval=10s"}, nil)
+		u.node(name).currentArgs = testenv.Pick([]string{"--cluster.balance-interval=10s"}, nil)
 		u.node(name).configure(fmt.Sprintf(`prometheus.scrape "uneven" {
   targets = [
 %s  ]

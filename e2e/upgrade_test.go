@@ -19,8 +19,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // The queued data in testdata/storage-0358601: samples and metadata for each remote write endpoint,
@@ -90,7 +90,7 @@ pyroscope.write "shop" {
   }
 }
 `, fx.host))
-	metrics, profiles := &writeRecorder{lines: map[string][]string{}}, profileserver.New()
+	metrics, profiles := &writeRecorder{lines: map[string][]string{}}, pyroscope.New()
 	defer fx.serve(fx.host+":29010", metrics).Close()
 	defer fx.serve(fx.host+":24040", profiles).Close()
 	d.start()
@@ -113,7 +113,7 @@ pyroscope.write "shop" {
 }
 
 // describeProfiles returns a line for each profile.
-func describeProfiles(t *testing.T, list []profileserver.Push) (lines []string) {
+func describeProfiles(t *testing.T, list []pyroscope.Push) (lines []string) {
 	t.Helper()
 	for _, p := range list {
 		raw, err := profile.ParseData(p.Raw)

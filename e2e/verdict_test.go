@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const verdictLogsConfig = `
@@ -26,7 +26,7 @@ loki.write "out" {
 // Just after an incident, four nodes are restarted five times each. Two of the rounds roll out a new
 // configuration.
 func TestTwentyRestartsCauseNoProblem(t *testing.T) {
-	long.Require(t)
+	testenv.Require(t)
 	names := nameNodes(4)
 	c := &flowCluster{cluster: newCluster(t, len(names))}
 	logs := c.serve(c.host+":24418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

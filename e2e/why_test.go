@@ -17,7 +17,7 @@ import (
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 // A comment names the cause that begins on its line.

@@ -14,15 +14,15 @@ import (
 	"github.com/grafana/alloy/syntax/printer"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/web"
 )
 
-// loggingArguments stands in for the logging block, which internal/cmd/node defines.
+// loggingArguments stands in for the logging block, which cmd/divvy/node defines.
 type loggingArguments struct {
 	Level  string `alloy:"level,attr,optional"`
 	Format string `alloy:"format,attr,optional"`

@@ -15,8 +15,8 @@ import (
 	"github.com/grafana/alloy/syntax/vm"
 
 	"github.com/divvy-collector/divvy/docs"
-	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/try/sandbox"
 )
 
 // identifiers holds the standard library. No public API serves: its package is internal, and

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// liveDebuggingArguments stands in for the livedebugging block, which internal/cmd/node defines.
+// liveDebuggingArguments stands in for the livedebugging block, which cmd/divvy/node defines.
 type liveDebuggingArguments struct {
 	Enabled bool `alloy:"enabled,attr,optional"`
 }

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/divvy-collector/divvy/discovery/region"
+	"github.com/divvy-collector/divvy/discovery/awsregion"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -68,7 +68,7 @@ func TestValidationMakesNoRequests(t *testing.T) {
 	if requests := rec.drainRequests(); err == nil || len(requests) == 0 {
 		t.Fatalf("the recorder misses name servers: %v, %v", requests, err)
 	}
-	_, err = region.Find(t.Context(), "")
+	_, err = awsregion.Find(t.Context(), "")
 	if requests := rec.drainRequests(); err == nil || len(requests) == 0 {
 		t.Fatalf("the recorder misses metadata: %v, %v", requests, err)
 	}

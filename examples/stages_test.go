@@ -17,12 +17,12 @@ import (
 
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/docs"
-	"github.com/divvy-collector/divvy/internal/dev/reference"
-	"github.com/divvy-collector/divvy/internal/testkit/mmdb"
-	"github.com/divvy-collector/divvy/internal/try/sandbox"
-	"github.com/divvy-collector/divvy/internal/web/refpage"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/web/ui/rules"
+	"github.com/divvy-collector/divvy/testkit/mmdb"
+	"github.com/divvy-collector/divvy/testkit/reference"
+	"github.com/divvy-collector/divvy/try/rules"
+	"github.com/divvy-collector/divvy/try/sandbox"
+	"github.com/divvy-collector/divvy/web/manual/refpage"
 )
 
 // A stageExample is the example below the heading of a stage.

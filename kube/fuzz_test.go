@@ -30,9 +30,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/kube/attributes"
 	"github.com/divvy-collector/divvy/kube/watch"
+	"github.com/divvy-collector/divvy/otel/k8sattributes"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // An object is the valid object of a resource. Its name is a, and so is its namespace.
@@ -188,8 +188,8 @@ func newDiscoveryClient(kubeconfig string, role kubesd.Role, resources ...string
 
 // runAttributes runs the watches of otelcol.processor.k8sattributes.
 func runAttributes(ctx context.Context, t *testing.T) int {
-	f := attributes.Finder{Table: attributes.NewTable(attributes.Wanted{Metadata: attributes.Names(), OTel: true})}
-	if err := f.Run(ctx, attributes.Pods{API: &rest.Config{Host: host}}, discard); err != nil {
+	f := k8sattributes.Finder{Table: k8sattributes.NewTable(k8sattributes.Wanted{Metadata: k8sattributes.Names(), OTel: true})}
+	if err := f.Run(ctx, k8sattributes.Pods{API: &rest.Config{Host: host}}, discard); err != nil {
 		t.Fatal(err)
 	}
 	if complete, _ := f.State(); !complete {

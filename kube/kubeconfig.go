@@ -7,7 +7,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
 )
 
 // followKubeconfig returns a configuration whose requests use the current credentials of a kubeconfig

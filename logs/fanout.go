@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
 )
 
 // ErrGone is returned by a sink that has stopped permanently.

@@ -5,7 +5,7 @@ import (
 
 	"go.opentelemetry.io/collector/consumer"
 
-	"github.com/divvy-collector/divvy/internal/otel/connect"
+	"github.com/divvy-collector/divvy/otel/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/otel/connect"
+	"github.com/divvy-collector/divvy/otel/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/otel/connect"
+	"github.com/divvy-collector/divvy/otel/connect"
 )
 
 // newSpan returns traces with one span.

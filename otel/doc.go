@@ -12,7 +12,7 @@
 //	run and replace components   run_*.go      Runner, Extension     lifecycle, instrument
 //	queue their data on disk     queue_*.go    Store, Journal        backlog, journal, record
 //
-// The receivers [OTLP] and [FluentForward] are implemented in internal/otel/intake.
+// The receivers [OTLP] and [FluentForward] are implemented in otel/receivers/intake.
 //
 // # Connecting
 //
@@ -26,7 +26,7 @@
 //
 // A [Runner] runs one component, and replaces it when its [Blueprint] changes. A component that
 // others send to keeps running until the new one has started. So does a receiver whose factory is
-// otelserver.Overlapping; other receivers stop first. The Runner keeps the sockets open in between.
+// servers.Overlapping; other receivers stop first. The Runner keeps the sockets open in between.
 //
 // # Queueing
 //

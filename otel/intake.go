@@ -3,7 +3,7 @@ package otel
 import (
 	"go.opentelemetry.io/collector/receiver"
 
-	"github.com/divvy-collector/divvy/internal/otel/intake"
+	"github.com/divvy-collector/divvy/otel/receivers/intake"
 )
 
 // OTLP returns a factory for a single OTLP receiver.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/otel/backlog"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 // A Batch identifies data that a Store sends together. It is passed in the context, so that the
@@ -18,7 +18,7 @@ type Batch struct {
 
 // WithBatch returns a context for data that is part of b.
 func WithBatch(ctx context.Context, b Batch) context.Context {
-	return backlog.WithBatch(ctx, backlog.Batch(b))
+	return store.WithBatch(ctx, store.Batch(b))
 }
 
 // Needs lists the metadata of a sender that an exporter requires, such as the tenant header. A

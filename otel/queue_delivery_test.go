@@ -16,11 +16,11 @@ import (
 	"go.opentelemetry.io/collector/client"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/otel/backlog"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/deliver/writer"
+	"github.com/divvy-collector/divvy/otel/store"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // runWithReceiver runs f with a Store whose receiver responds with a to matching requests, and
@@ -84,8 +84,8 @@ func hasBadName(_ string, names []string) bool { return strings.Contains(fmt.Spr
 
 func TestRejectedMetricsDoNotBlockTraces(t *testing.T) {
 	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(_ string, names []string) bool { return names[0][0] == 'm' }, func(g *storeFixture) {
-		g.sendAll(numberNames("", 3*backlog.DefaultMaxItems))
-		g.checkDelivered(time.Second, numberNames("span ", 3*backlog.DefaultMaxItems))
+		g.sendAll(numberNames("", 3*store.DefaultMaxItems))
+		g.checkDelivered(time.Second, numberNames("span ", 3*store.DefaultMaxItems))
 	})
 }
 
@@ -244,10 +244,10 @@ func TestExpiredTokensDoNotBlockNewOnes(t *testing.T) {
 		t.Skip("simulates a hundred queues for ten minutes")
 	}
 	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(token string, _ []string) bool { return token[0] == 'o' }, func(g *storeFixture) {
-		for _, token := range append(numberNames("old", long.Pick(150, 1000)), numberNames("new", 100)...) {
+		for _, token := range append(numberNames("old", testenv.Pick(150, 1000)), numberNames("new", 100)...) {
 			g.sendSpans(withTenant(g.t.Context(), token), "")
 		}
-		g.checkDelivered(backlog.MaxBarredAge+2*time.Minute, numberNames("new", 100))
+		g.checkDelivered(store.MaxBarredAge+2*time.Minute, numberNames("new", 100))
 	})
 }
 
@@ -302,7 +302,7 @@ func TestQueueOfOlderVersionIsDelivered(t *testing.T) {
 
 func TestExporterFormsItsOwnBatches(t *testing.T) {
 	runWithReceiver(t, deliver.Answer{}, nil, func(g *storeFixture) {
-		configure := func(b backlog.Batching) {
+		configure := func(b store.Batching) {
 			g.Configure(StoreSettings{Lanes: 10, MinBackoff: time.Second, MaxBackoff: time.Second, Batching: b})
 		}
 		f := func(items int, after time.Duration, want ...int) {
@@ -318,21 +318,21 @@ func TestExporterFormsItsOwnBatches(t *testing.T) {
 			g.sizes = nil
 		}
 
-		configure(backlog.Batching{Timeout: time.Minute, MinSize: 5, MaxSize: 6})
+		configure(store.Batching{Timeout: time.Minute, MinSize: 5, MaxSize: 6})
 		f(2, time.Second)
 		f(3, time.Second, 5)
 		f(2, 50*time.Second)
 		f(2, 11*time.Second, 4)
 		f(20, time.Second, 5, 5, 5, 5)
 
-		configure(backlog.Batching{Timeout: time.Minute, MaxSize: 1, InBytes: true})
+		configure(store.Batching{Timeout: time.Minute, MaxSize: 1, InBytes: true})
 		f(3, time.Second, 1, 1, 1)
 
 		// A limit also applies to the requests that are already queued.
-		configure(backlog.Batching{})
+		configure(store.Batching{})
 		g.setError(errUnreachable)
 		f(20, time.Second)
-		configure(backlog.Batching{Timeout: time.Minute, MaxSize: 6})
+		configure(store.Batching{Timeout: time.Minute, MaxSize: 6})
 		g.setError(nil)
 		f(0, time.Minute, 5, 5, 5, 5)
 	})

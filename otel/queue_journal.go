@@ -8,10 +8,10 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/otel/journal"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/otel/store/journal"
 )
 
 // A Journal keeps a copy on disk of the spans that a sampler has in memory. After a crash the next

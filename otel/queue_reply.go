@@ -4,8 +4,8 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/congestion"
-	"github.com/divvy-collector/divvy/internal/otel/backlog"
+	"github.com/divvy-collector/divvy/deliver/congestion"
+	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -21,13 +21,13 @@ type Reply struct {
 }
 
 // An Extent is how much of a rejected request a receiver has stored.
-type Extent = backlog.Extent
+type Extent = store.Extent
 
 // The extents.
 const (
-	StoredUnknown = backlog.StoredUnknown
-	StoredNothing = backlog.StoredNothing // it could not decode the request
-	StoredValid   = backlog.StoredValid   // all valid items, as Loki and Mimir do
+	StoredUnknown = store.StoredUnknown
+	StoredNothing = store.StoredNothing // it could not decode the request
+	StoredValid   = store.StoredValid   // all valid items, as Loki and Mimir do
 )
 
 // convertError converts the error of a component, which may be nil, to a Reply.

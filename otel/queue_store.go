@@ -13,15 +13,15 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/otel/backlog"
-	"github.com/divvy-collector/divvy/internal/otel/connect"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/deliver/writer"
+	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // StoreConfig holds the settings that are fixed while a Store runs.
@@ -44,12 +44,12 @@ type StoreConfig struct {
 type StoreSettings struct {
 	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
-	Needs                  Needs            // the metadata of senders that is stored
-	MaxBytes               int64            // limit of all queues together on disk; 0: 10 GiB
-	URL                    string           // replaces StoreConfig.URL
-	Destination            string           // equal on nodes that may send each other's data; empty: the URL decides
-	Tenant                 string           // equal on nodes that may take over a backlog at shutdown; empty: Destination decides
-	Batching               backlog.Batching // of sending_queue > batch
+	Needs                  Needs          // the metadata of senders that is stored
+	MaxBytes               int64          // limit of all queues together on disk; 0: 10 GiB
+	URL                    string         // replaces StoreConfig.URL
+	Destination            string         // equal on nodes that may send each other's data; empty: the URL decides
+	Tenant                 string         // equal on nodes that may take over a backlog at shutdown; empty: Destination decides
+	Batching               store.Batching // of sending_queue > batch
 }
 
 // A Store keeps data on disk until an exporter has delivered it. Each signal has its own queue, and
@@ -57,7 +57,7 @@ type StoreSettings struct {
 // A queue is opened when it first has data.
 type Store struct {
 	gate    *Gate // for senders
-	queues  *backlog.Set
+	queues  *store.Set
 	feed    *live.Feed
 	flow    *live.Flow
 	traffic map[wire.Signal]*volume.Traffic
@@ -65,7 +65,7 @@ type Store struct {
 
 // NewStore returns a Store that delivers to the exporter behind next.
 func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
-	queues := backlog.NewSet(backlog.Config{
+	queues := store.NewSet(store.Config{
 		URL:       cfg.URL,
 		Exporter:  cmp.Or(next.exporterID, next.name),
 		Dir:       cfg.Dir,
@@ -76,7 +76,7 @@ func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 		Cluster:   cfg.Cluster,
 		Quota:     cfg.Quota,
 		Unordered: cfg.Unordered,
-		Post:      func(ctx context.Context, r wire.Request) backlog.Reply { return backlog.Reply(next.Post(ctx, r)) },
+		Post:      func(ctx context.Context, r wire.Request) store.Reply { return store.Reply(next.Post(ctx, r)) },
 	}, convertSettings(settings))
 
 	return &Store{
@@ -88,8 +88,8 @@ func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	}
 }
 
-func convertSettings(s StoreSettings) backlog.Settings {
-	return backlog.Settings{
+func convertSettings(s StoreSettings) store.Settings {
+	return store.Settings{
 		Lanes:       s.Lanes,
 		MinBackoff:  s.MinBackoff,
 		MaxBackoff:  s.MaxBackoff,

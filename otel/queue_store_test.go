@@ -19,9 +19,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel/wire"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // A storeFixture is a running Store with a fake exporter. It needs a synctest bubble.

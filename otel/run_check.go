@@ -7,8 +7,8 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/processor"
 
-	"github.com/divvy-collector/divvy/internal/otel/instrument"
-	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
+	"github.com/divvy-collector/divvy/otel/instrument"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -41,7 +41,7 @@ func tryCreate(f component.Factory, cfg component.Config, signals ...wire.Signal
 	outlet := &Outlet{}
 	outlet.Set(Targets{to[wire.Metrics], to[wire.Logs], to[wire.Traces]})
 
-	inst, err := lifecycle.Create(convertFactory(f), lifecycle.Settings{
+	inst, err := runner.Create(convertFactory(f), runner.Settings{
 		ID:        component.NewID(f.Type()),
 		Telemetry: instrument.NewNopTelemetry(),
 		Config:    cfg,
@@ -49,7 +49,7 @@ func tryCreate(f component.Factory, cfg component.Config, signals ...wire.Signal
 	})
 
 	if _, isProcessor := f.(processor.Factory); isProcessor && err == nil {
-		if err := inst.Start(context.Background(), lifecycle.Host{OnStatus: func(error) {}}); err != nil {
+		if err := inst.Start(context.Background(), runner.Host{OnStatus: func(error) {}}); err != nil {
 			return false, err
 		}
 	}

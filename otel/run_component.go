@@ -9,12 +9,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/collector/component"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/otel/instrument"
-	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/otel/instrument"
+	"github.com/divvy-collector/divvy/otel/runner"
 )
 
 // Config holds the settings that are fixed while a Runner runs.
@@ -78,7 +78,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 	r.telemetry = t
 
-	replacer := lifecycle.NewReplacer(ctx, r.cfg.Factory(), &r.sockets, r.cfg.Log)
+	replacer := runner.NewReplacer(ctx, r.cfg.Factory(), &r.sockets, r.cfg.Log)
 	defer replacer.Close()
 	defer r.gate.Close()
 
@@ -86,8 +86,8 @@ func (r *Runner) Run(ctx context.Context) error {
 	retry := backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}
 	for ctx.Err() == nil {
 		b, changed := r.desired.Get()
-		status := &lifecycle.Status{Report: r.cfg.Report}
-		next, err := replacer.StartNext(func() (lifecycle.Instance, error) { return r.startInstance(ctx, b, status) })
+		status := &runner.Status{Report: r.cfg.Report}
+		next, err := replacer.StartNext(func() (runner.Instance, error) { return r.startInstance(ctx, b, status) })
 		r.hasStarted.Store(true)
 		status.FinishStart(err)
 
@@ -115,8 +115,8 @@ func (r *Runner) Run(ctx context.Context) error {
 }
 
 // startInstance waits for the extensions of b, and then creates and starts its component.
-func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *lifecycle.Status) (lifecycle.Instance, error) {
-	h := lifecycle.Host{
+func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *runner.Status) (runner.Instance, error) {
+	h := runner.Host{
 		Extensions: map[component.ID]component.Component{},
 		OnStatus:   status.Set,
 		Listeners:  &r.sockets,
@@ -124,26 +124,26 @@ func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *lifecyc
 	}
 	for _, e := range b.Extensions {
 		if err := e.waitUntilStarted(ctx); err != nil {
-			return lifecycle.Instance{}, err
+			return runner.Instance{}, err
 		}
 		h.Extensions[e.ID] = e.instance.Parts()[0]
 	}
 
 	f := r.cfg.Factory()
-	inst, err := lifecycle.Create(convertFactory(f), lifecycle.Settings{
+	inst, err := runner.Create(convertFactory(f), runner.Settings{
 		ID:        component.NewIDWithName(f.Type(), r.cfg.Name),
 		Telemetry: r.telemetry,
 		Config:    b.Config,
 		Next:      r.cfg.Next.toConsumers(),
 	})
 	if err != nil {
-		return lifecycle.Instance{}, err
+		return runner.Instance{}, err
 	}
 	return inst, inst.Start(context.WithoutCancel(ctx), h)
 }
 
 // newInstanceInput returns the Input that passes data to a started component.
-func newInstanceInput(inst lifecycle.Instance) Input {
+func newInstanceInput(inst runner.Instance) Input {
 	if p, ok := inst.Encoded.(Poster); ok {
 		return Input{Encoded: p.Post}
 	}

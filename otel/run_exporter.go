@@ -6,8 +6,8 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter"
 
-	"github.com/divvy-collector/divvy/internal/otel/instrument"
-	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
+	"github.com/divvy-collector/divvy/otel/instrument"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -30,12 +30,12 @@ const (
 	InFlight   = instrument.InFlight
 )
 
-// convertFactory converts a Posting for package lifecycle, and returns other factories unchanged.
+// convertFactory converts a Posting for package runner, and returns other factories unchanged.
 func convertFactory(f component.Factory) component.Factory {
 	p, ok := f.(Posting)
 	if !ok {
 		return f
 	}
 	create := func(s exporter.Settings, cfg component.Config) (component.Component, error) { return p.Create(s, cfg) }
-	return lifecycle.EncodedFactory{Factory: p.Factory, Create: create}
+	return runner.EncodedFactory{Factory: p.Factory, Create: create}
 }

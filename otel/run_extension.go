@@ -8,9 +8,9 @@ import (
 
 	"go.opentelemetry.io/collector/component"
 
-	"github.com/divvy-collector/divvy/internal/otel/connect"
-	"github.com/divvy-collector/divvy/internal/otel/instrument"
-	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
+	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel/instrument"
+	"github.com/divvy-collector/divvy/otel/runner"
 )
 
 // An Extension is a component that others refer to by its ID, such as an authenticator.
@@ -18,7 +18,7 @@ type Extension struct {
 	ID    component.ID
 	Needs Needs // the sender metadata that exporters with this extension require
 
-	instance lifecycle.Instance
+	instance runner.Instance
 	started  chan struct{}
 }
 
@@ -29,13 +29,13 @@ func NewExtension(f component.Factory, name string, log *slog.Logger, cfg compon
 
 	e := &Extension{ID: component.NewIDWithName(f.Type(), name), started: make(chan struct{})}
 	var err error
-	e.instance, err = lifecycle.Create(convertFactory(f), lifecycle.Settings{ID: e.ID, Telemetry: t, Config: cfg})
+	e.instance, err = runner.Create(convertFactory(f), runner.Settings{ID: e.ID, Telemetry: t, Config: cfg})
 	return e, err
 }
 
 // Run runs the extension until ctx is done.
 func (e *Extension) Run(ctx context.Context) error {
-	if err := e.instance.Start(context.WithoutCancel(ctx), lifecycle.Host{OnStatus: func(error) {}}); err != nil {
+	if err := e.instance.Start(context.WithoutCancel(ctx), runner.Host{OnStatus: func(error) {}}); err != nil {
 		return err
 	}
 	close(e.started)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

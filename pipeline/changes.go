@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -63,7 +63,7 @@ func (q *changeQueue) scheduleRecheck(n *node) {
 }
 
 // wakeUp makes Run call propagateExports.
-func (q *changeQueue) wakeUp() { wakeup.Notify(q.wake) }
+func (q *changeQueue) wakeUp() { syncs.Notify(q.wake) }
 
 // drain empties the queue and returns the nodes of t to evaluate: the dependants of the instances
 // that have exported, and the nodes whose defects are due for a check. It drops the entries that are

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // A componentCollector collects the metrics of all components, one component after the other.

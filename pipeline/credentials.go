@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
 )
 
 // credentialsInterval is the time between two checks of the files. A change is applied at the second

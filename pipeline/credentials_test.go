@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 type credentialArguments struct {

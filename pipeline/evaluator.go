@@ -6,8 +6,8 @@ import (
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/diag"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // An evaluator evaluates the block of a node with the current values of its dependencies, for the

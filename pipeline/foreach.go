@@ -5,16 +5,16 @@ import (
 	"path/filepath"
 	"reflect"
 
-	"github.com/divvy-collector/divvy/internal/pipeline/items"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/foreach"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 // A loop is the state of a foreach block. Pipeline.loadLock guards it.
 type loop struct {
-	dir    items.Dir
-	items  []items.Item
-	owners []items.Owner // include the items only after the commit
+	dir    foreach.Dir
+	items  []foreach.Item
+	owners []foreach.Owner // include the items only after the commit
 
 	problem string // describes the invalid items; immutable after the stage
 	invalid int    // their number
@@ -39,13 +39,13 @@ func (s *stage) stageForeach(n *node) {
 		return
 	}
 
-	naming := items.Config{
+	naming := foreach.Config{
 		Field:       v.ID,
 		HashStrings: v.HashStringID,
 		IsSecret:    s.evaluator.secrets.IsDerived,
 		NameHandle:  s.findExporter,
 	}
-	l.items = items.Identify(naming, v.Collection, l.dir.ListHolders(l.owners))
+	l.items = foreach.Identify(naming, v.Collection, l.dir.ListHolders(l.owners))
 	n.value = v
 	n.loop = l
 
@@ -80,7 +80,7 @@ func (s *stage) openLoop(n *node) *loop {
 		return &loop{}
 	}
 
-	dir := items.Dir(filepath.Join(s.host.env.Dir, filepath.FromSlash(n.id)))
+	dir := foreach.Dir(filepath.Join(s.host.env.Dir, filepath.FromSlash(n.id)))
 	owners, err := dir.LoadOwners()
 	if err != nil { // only items with equal names need the owners
 		s.log.Warn("cannot read the names of the items", "component", n.id, "err", err)

@@ -14,9 +14,9 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/runtime/lasting"
-	textfile "github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	textfile "github.com/divvy-collector/divvy/base/charset"
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -21,9 +21,9 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/pipeline/clone"
+	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/gitclone"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -106,9 +106,9 @@ func (a *gitArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildSource converts the arguments to a clone.Source, reading key and certificate files.
-func (a gitArguments) buildSource() (clone.Source, error) {
-	s := clone.Source{URL: a.Repository, Revision: a.Revision, Insecure: a.TLS.Insecure}
+// buildSource converts the arguments to a gitclone.Source, reading key and certificate files.
+func (a gitArguments) buildSource() (gitclone.Source, error) {
+	s := gitclone.Source{URL: a.Repository, Revision: a.Revision, Insecure: a.TLS.Insecure}
 	var errs []error
 	read := func(text, file string) []byte {
 		if text != "" || file == "" {
@@ -181,7 +181,7 @@ type gitImport struct {
 // A checkout is the local copy of the repository for one set of arguments.
 type checkout struct {
 	args  gitArguments
-	files clone.Copy
+	files gitclone.Copy
 }
 
 func newGitKind() component.Kind {
@@ -213,7 +213,7 @@ func (g *gitImport) newCheckout(args gitArguments) (*checkout, error) {
 	}
 
 	id := sha256.Sum256([]byte(args.Repository + "\n" + args.Revision))
-	files := clone.Copy{
+	files := gitclone.Copy{
 		Dir:    filepath.Join(g.env.Dir, fmt.Sprintf("%x", id[:8])),
 		Source: source,
 		Check:  args.validateLibrary,

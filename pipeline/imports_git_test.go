@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
-	"github.com/divvy-collector/divvy/pipeline/clone/clonetest"
+	"github.com/divvy-collector/divvy/pipeline/gitclone/gittest"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // formatLibrary returns a library whose component "one" exports the string n.
@@ -67,7 +67,7 @@ func TestModuleThatWasNeverFetchedIsNotHealthy(t *testing.T) {
 
 func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 	integration.Require(t, "Git")
-	repo := clonetest.New(t)
+	repo := gittest.New(t)
 	repo.Commit("lib/a.alloy", formatLibrary("first"))
 	config := `
 		import.git "lib" {

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

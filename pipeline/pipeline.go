@@ -17,10 +17,10 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // Config configures a Pipeline. The zero value has no components.

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/script"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/script"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

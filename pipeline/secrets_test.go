@@ -8,8 +8,8 @@ import (
 	"github.com/grafana/alloy/syntax"
 	"github.com/grafana/alloy/syntax/vm"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // A reload allocates about the same with and without a set of secrets.

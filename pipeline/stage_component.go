@@ -6,7 +6,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/diag"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )

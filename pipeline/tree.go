@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/pipeline/items"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/foreach"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -72,7 +72,7 @@ type frame struct {
 	exports map[string]*node // the export blocks among nodes, by name
 
 	// These fields are set for the template of a foreach.
-	item         *items.Item
+	item         *foreach.Item
 	isDiscovered bool // the collection comes from other nodes, and this load has not changed the block
 }
 

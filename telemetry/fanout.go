@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // Fanout returns a sink that forwards to each of sinks. A single sink is returned as it is, so the

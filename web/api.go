@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/excerpt"
+	"github.com/divvy-collector/divvy/web/ui/excerpt"
 )
 
 // componentJSON is a component as the API shows it. Lists are never null.

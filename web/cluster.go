@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/member"
+	"github.com/divvy-collector/divvy/cluster/member"
 )
 
 // clusterRoutes are the path prefixes of requests from peers: gossip, and divvy's own protocols.

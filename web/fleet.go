@@ -16,11 +16,11 @@ import (
 
 	"github.com/klauspost/compress/gzhttp"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/fleet/trail"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
@@ -122,7 +122,7 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 		}
 		if follower, ok := s.cfg.Fleet.(ui.Follower); ok {
 			get("why", func(r *http.Request) (any, error) {
-				return follower.Why(r.Context(), trail.Query{Text: r.FormValue("q"), Line: r.FormValue("line")})
+				return follower.Why(r.Context(), explain.Query{Text: r.FormValue("q"), Line: r.FormValue("line")})
 			})
 		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 func FuzzAPIRequest(f *testing.F) {

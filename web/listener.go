@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/listener"
 )
 
 // A Listener accepts connections from the network and from this process, with settings that Apply

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // maskSecrets wraps h to mask the secrets of the configuration in text responses. Compression must

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/fleet/scale"
+	"github.com/divvy-collector/divvy/fleet/autoscale"
 )
 
 func TestScaleIsUnavailableWithoutAResult(t *testing.T) {
 	f := func(err error, code int, want string) {
 		t.Helper()
-		s := &Server{cfg: Config{Scale: func() (scale.Result, error) { return scale.Result{Needed: 6, Nodes: 4}, err }}}
+		s := &Server{cfg: Config{Scale: func() (autoscale.Result, error) { return autoscale.Result{Needed: 6, Nodes: 4}, err }}}
 		w := httptest.NewRecorder()
 		s.serveScale(w, httptest.NewRequest(http.MethodGet, fleetAPI+"scale", nil))
 		if w.Code != code || !strings.Contains(w.Body.String(), want) {

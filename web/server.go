@@ -15,15 +15,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/member"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/fleet/scale"
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
-	"github.com/divvy-collector/divvy/internal/web/snippet"
-	"github.com/divvy-collector/divvy/panics"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/supervise/panics"
+	"github.com/divvy-collector/divvy/cluster/member"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/autoscale"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/telemetry/redact"
+	"github.com/divvy-collector/divvy/try/rules/snippet"
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
@@ -57,7 +57,7 @@ type Config struct {
 	TrySnippet func(context.Context, snippet.Request) (string, error)
 
 	// Scale returns the number of nodes that the cluster needs, or why it is not known. It may be nil.
-	Scale func() (scale.Result, error)
+	Scale func() (autoscale.Result, error)
 
 	// PlanState returns the response for divvy fleet plan. It may be nil.
 	PlanState func(context.Context) any

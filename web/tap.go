@@ -9,7 +9,7 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/fleet/tap"
+	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 

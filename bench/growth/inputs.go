@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed/senders"
+	"github.com/divvy-collector/divvy/testkit/testbed/senders"
 )
 
 // messages is the number of messages that each result is averaged over.

@@ -22,7 +22,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed/senders"
+	"github.com/divvy-collector/divvy/testkit/testbed/senders"
 )
 
 func main() {

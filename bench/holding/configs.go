@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/kube/podtargets"
+	"github.com/divvy-collector/divvy/kube/targets"
 )
 
 const (
@@ -70,7 +70,7 @@ func writeFile(dir string, first, end, substitute int) error {
 		if i == 0 {
 			n = substitute
 		}
-		labels := podtargets.Build(makePod(n))[0]
+		labels := targets.Build(makePod(n))[0]
 		list[i] = map[string]any{"targets": []any{labels["__address__"]}, "labels": labels}
 		delete(labels, "__address__")
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/internal/kubeobjects"
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/internal/nodes"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // A setup is a group of processes that deliver the state of all objects to a receiver of their own.

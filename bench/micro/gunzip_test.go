@@ -8,7 +8,7 @@ import (
 
 	kgzip "github.com/klauspost/compress/gzip"
 
-	"github.com/divvy-collector/divvy/metrics/scrape/inflate"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache/inflate"
 )
 
 // A resetter is a reusable gzip reader.

@@ -5,7 +5,7 @@ import (
 	"encoding/json/jsontext"
 	"testing"
 
-	"github.com/divvy-collector/divvy/logs/process/fields"
+	"github.com/divvy-collector/divvy/logs/process/extract"
 )
 
 // jsonLine is a log line as Go's and Java's loggers write it.
@@ -16,9 +16,9 @@ var jsonLine = []byte(`{"time":"2026-03-01T12:00:00.153074Z","level":"info","log
 type finder func(line []byte) []byte
 
 func newOwnFinder() finder {
-	var paths fields.Paths
+	var paths extract.Paths
 	level := paths.Add("level")
-	values := make([]fields.Value, paths.Len())
+	values := make([]extract.Value, paths.Len())
 
 	return func(line []byte) []byte {
 		paths.Find(line, values)
@@ -64,17 +64,17 @@ type textOperation struct {
 
 func listTextOperations() []textOperation {
 	return []textOperation{
-		{"quote", jsonLine, fields.Quote, func(dst, text []byte) []byte {
+		{"quote", jsonLine, extract.Quote, func(dst, text []byte) []byte {
 			dst, _ = jsontext.AppendQuote(dst, text)
 			return dst
 		}},
-		{"unquote", fields.Quote(nil, jsonLine), func(dst, text []byte) []byte {
-			return fields.Unescape(dst, text[1:len(text)-1])
+		{"unquote", extract.Quote(nil, jsonLine), func(dst, text []byte) []byte {
+			return extract.Unescape(dst, text[1:len(text)-1])
 		}, func(dst, text []byte) []byte {
 			dst, _ = jsontext.AppendUnquote(dst, text)
 			return dst
 		}},
-		{"compact", bytes.ReplaceAll(jsonLine, []byte(`,"`), []byte(`, "`)), fields.Compact, func(dst, text []byte) []byte {
+		{"compact", bytes.ReplaceAll(jsonLine, []byte(`,"`), []byte(`, "`)), extract.Compact, func(dst, text []byte) []byte {
 			dst, _ = jsontext.AppendFormat(dst, text, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true), jsontext.PreserveRawStrings(true))
 			return dst
 		}},

@@ -19,8 +19,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/divvy-collector/divvy/bench/internal/kubeobjects"
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 func (o options) buildLayout() kubeobjects.Layout {

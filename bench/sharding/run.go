@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/internal/nodes"
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 const tableHeader = "| configuration | nodes | targets scraped | missed | doubled | memory per node, mean | max " +

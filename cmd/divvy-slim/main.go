@@ -3,8 +3,8 @@
 package main
 
 import (
-	"github.com/divvy-collector/divvy/internal/cmd/cli"
-	"github.com/divvy-collector/divvy/internal/cmd/slim"
+	"github.com/divvy-collector/divvy/cmd/divvy/cli"
+	"github.com/divvy-collector/divvy/cmd/divvy/slim"
 )
 
 func main() { cli.Main(slim.Variant()) }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // validateSecretFiles reports secret files in which the library would read a different value than
@@ -32,7 +32,7 @@ func CheckSecretFile(name, path string, inHeader bool) error {
 		return nil
 	}
 
-	content, err := text.ReadFile(path)
+	content, err := charset.ReadFile(path)
 	if err != nil {
 		return nil
 	}

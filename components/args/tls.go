@@ -13,8 +13,8 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -86,11 +86,11 @@ func (t TLS) FindDefects() []component.Defect {
 
 // normalisePEM reformats certificates or a key so that the library skips no block.
 func normalisePEM(content string) string {
-	if content == "" || text.CheckPEM([]byte(content)) == nil {
+	if content == "" || charset.CheckPEM([]byte(content)) == nil {
 		return content
 	}
 
-	b, err := text.PEM([]byte(content))
+	b, err := charset.PEM([]byte(content))
 	if err != nil || !bytes.Contains(b, []byte("-----BEGIN ")) {
 		return content // the library reports the error
 	}
@@ -109,7 +109,7 @@ func checkPEMFile(name, path string) error {
 		return nil
 	}
 
-	if err := text.CheckPEM(content); err != nil {
+	if err := charset.CheckPEM(content); err != nil {
 		return fmt.Errorf("%s %s: %w", name, path, err)
 	}
 	return nil

@@ -10,14 +10,14 @@ import (
 	"github.com/prometheus/common/config"
 	snmp "github.com/prometheus/snmp_exporter/config"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // guardCredentials rejects the requests of untrusted clients that would send credentials to a
 // target outside the list or to another virtual host, or show them in the output of debug=true.
-func guardCredentials(next http.Handler, list []exporting.Target, usesCredentials func(url.Values) bool) http.Handler {
+func guardCredentials(next http.Handler, list []exportercore.Target, usesCredentials func(url.Values) bool) http.Handler {
 	configured := map[string]bool{}
 	for _, t := range list {
 		configured[t.Params["target"]] = true

@@ -6,9 +6,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // FromCollector returns the component type prometheus.exporter.NAME, for divvy.Main. A is a struct
@@ -20,13 +20,13 @@ import (
 // The target has the labels job="integrations/NAME" and, as instance, the ID of the component. They are
 // the same on every node, so a prometheus.scrape with clustering runs the collector on only one.
 func FromCollector[A any](name string, open func(component.Env, A) (prometheus.Collector, error)) component.Kind {
-	openSource := func(env component.Env, a A) (*exporting.Source, error) {
+	openSource := func(env component.Env, a A) (*exportercore.Source, error) {
 		collector, err := open(env, a)
 		if err != nil {
 			return nil, err
 		}
 
-		source := &exporting.Source{Instance: env.ID, Metrics: exporting.NewMetricsHandler("", collector)}
+		source := &exportercore.Source{Instance: env.ID, Metrics: exportercore.NewMetricsHandler("", collector)}
 		if closer, ok := collector.(io.Closer); ok {
 			source.Run = func(ctx context.Context) {
 				<-ctx.Done()
@@ -38,7 +38,7 @@ func FromCollector[A any](name string, open func(component.Env, A) (prometheus.C
 		return source, nil
 	}
 
-	k := exporting.NewKind(name, openSource, trait.NamesInstance)
+	k := exportercore.NewKind(name, openSource, trait.NamesInstance)
 	k.Traits &^= trait.OnlyReads // its side effects are unknown, so a trial leaves it out
 	return k
 }

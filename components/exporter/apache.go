@@ -10,12 +10,12 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Apache returns the component type prometheus.exporter.apache.
-func Apache() component.Kind { return exporting.NewKind("apache", openApache) }
+func Apache() component.Kind { return exportercore.NewKind("apache", openApache) }
 
 type apacheArguments struct {
 	URL          string `alloy:"scrape_uri,attr,optional" check:"url"`
@@ -37,13 +37,13 @@ func parseURLHost(argument, address string) (string, error) {
 	return u.Host, nil
 }
 
-func openApache(env component.Env, a apacheArguments) (*exporting.Source, error) {
+func openApache(env component.Env, a apacheArguments) (*exportercore.Source, error) {
 	host, err := parseURLHost("scrape_uri", a.URL)
 	if err != nil {
 		return nil, err
 	}
 	e := collector.NewExporter(newKitLogger(env.Log), &collector.Config{ScrapeURI: a.URL, HostOverride: a.HostOverride, Insecure: a.Insecure})
-	return &exporting.Source{Instance: host, Metrics: exporting.NewMetricsHandler("apache_exporter", e, version.NewCollector("apache_http"))}, nil
+	return &exportercore.Source{Instance: host, Metrics: exportercore.NewMetricsHandler("apache_exporter", e, version.NewCollector("apache_http"))}, nil
 }
 
 // newKitLogger adapts logger to the go-kit interface that older exporters use.

@@ -13,13 +13,13 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/cloud"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/azure"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Azure returns the component type prometheus.exporter.azure.
-func Azure() component.Kind { return exporting.NewKind("azure", openAzure) }
+func Azure() component.Kind { return exportercore.NewKind("azure", openAzure) }
 
 // The fields must stay in Alloy's order, because the instance label is a hash of their YAML.
 type azureArguments struct {
@@ -110,7 +110,7 @@ func parseISODuration(text string) (time.Duration, error) {
 	return d + clockDuration, err
 }
 
-func openAzure(env component.Env, a azureArguments) (*exporting.Source, error) {
+func openAzure(env component.Env, a azureArguments) (*exportercore.Source, error) {
 	text, err := yaml.Marshal(a)
 	if err != nil {
 		return nil, err
@@ -142,5 +142,5 @@ func openAzure(env component.Env, a azureArguments) (*exporting.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &exporting.Source{Instance: fmt.Sprintf("%x", md5.Sum(text)), Metrics: newFetchHandler(client.Ask)}, nil
+	return &exportercore.Source{Instance: fmt.Sprintf("%x", md5.Sum(text)), Metrics: newFetchHandler(client.Ask)}, nil
 }

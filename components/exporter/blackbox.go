@@ -18,14 +18,14 @@ import (
 	"github.com/prometheus/common/promslog"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Blackbox returns the component type prometheus.exporter.blackbox.
 func Blackbox() component.Kind {
-	return exporting.NewKind("blackbox", openBlackbox, trait.NamesInstance)
+	return exportercore.NewKind("blackbox", openBlackbox, trait.NamesInstance)
 }
 
 type blackboxArguments struct {
@@ -62,18 +62,18 @@ func (a *blackboxArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *blackboxArguments) buildTargets() ([]exporting.Target, error) {
-	list, err := exporting.ParseTargets(a.Targets, "module")
+func (a *blackboxArguments) buildTargets() ([]exportercore.Target, error) {
+	list, err := exportercore.ParseTargets(a.Targets, "module")
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
 		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
-		list = append(list, exporting.Target{Name: b.Name, Labels: b.Labels, Params: map[string]string{"target": b.Address, "module": b.Module}})
+		list = append(list, exportercore.Target{Name: b.Name, Labels: b.Labels, Params: map[string]string{"target": b.Address, "module": b.Module}})
 	}
 	return list, err
 }
 
-func openBlackbox(env component.Env, a blackboxArguments) (*exporting.Source, error) {
+func openBlackbox(env component.Env, a blackboxArguments) (*exportercore.Source, error) {
 	text := a.Config.Value
 	if a.ConfigFile != "" {
 		b, err := os.ReadFile(a.ConfigFile)
@@ -107,7 +107,7 @@ func openBlackbox(env component.Env, a blackboxArguments) (*exporting.Source, er
 	usesCredentials := func(q url.Values) bool {
 		return hasBlackboxCredentials(modules.Modules[cmp.Or(q.Get("module"), "http_2xx")])
 	}
-	return &exporting.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(probe, targets, usesCredentials)}, nil
+	return &exportercore.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(probe, targets, usesCredentials)}, nil
 }
 
 // newProbeLogConfig sends the errors of a probe to log. The prober's own debug messages stay off,

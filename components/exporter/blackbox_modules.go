@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/common/version"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // parseBlackboxModules parses modules in the format of blackbox_exporter, with their cipher suites.

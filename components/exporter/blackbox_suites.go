@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // proberSuites are the cipher suites in the settings of one prober.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // startRecordingSite returns the address of a server, and a channel for one request.

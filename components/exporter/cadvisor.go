@@ -6,13 +6,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/cadvisor"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Cadvisor returns the component type prometheus.exporter.cadvisor.
-func Cadvisor() component.Kind { return exporting.NewKind("cadvisor", openCadvisor) }
+func Cadvisor() component.Kind { return exportercore.NewKind("cadvisor", openCadvisor) }
 
 type cadvisorArguments struct {
 	DockerHost          string `alloy:"docker_host,attr,optional"`
@@ -65,14 +65,14 @@ func (a *cadvisorArguments) Validate() error {
 	return err
 }
 
-func openCadvisor(env component.Env, a cadvisorArguments) (*exporting.Source, error) {
+func openCadvisor(env component.Env, a cadvisorArguments) (*exportercore.Source, error) {
 	kinds, err := a.parseMetricKinds()
 	if err != nil {
 		return nil, err
 	}
 
-	handler := exporting.NewLazyHandler()
-	return &exporting.Source{Metrics: handler, Run: func(ctx context.Context) {
+	handler := exportercore.NewLazyHandler()
+	return &exportercore.Source{Metrics: handler, Run: func(ctx context.Context) {
 		err := cadvisor.Run(ctx, cadvisor.Settings{
 			DockerHost:          a.DockerHost,
 			DockerTLS:           a.DockerTLS,
@@ -91,7 +91,7 @@ func openCadvisor(env component.Env, a cadvisorArguments) (*exporting.Source, er
 			Storage:             a.StorageDuration,
 			PerfEvents:          a.PerfEvents,
 			ResctrlInterval:     a.ResctrlInterval,
-		}, func(c ...prometheus.Collector) { handler.SetHandler(exporting.NewMetricsHandler("cadvisor", c...)) })
+		}, func(c ...prometheus.Collector) { handler.SetHandler(exportercore.NewMetricsHandler("cadvisor", c...)) })
 		if err != nil {
 			env.Log.Error("cannot collect container metrics", "err", err)
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // waitForKernelLog waits until the process has almost stopped allocating. The first instance reads

@@ -10,14 +10,14 @@ import (
 
 	"github.com/grafana/alloy/syntax"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/cloudwatch"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Cloudwatch returns the component type prometheus.exporter.cloudwatch.
 func Cloudwatch() component.Kind {
-	k := exporting.NewKind("cloudwatch", openCloudwatch)
+	k := exportercore.NewKind("cloudwatch", openCloudwatch)
 	k.IsMissing = cloudwatch.ErrMissing != nil
 	return k
 }
@@ -160,7 +160,7 @@ func defaultToTrue(b *bool) *bool {
 	return b
 }
 
-func openCloudwatch(env component.Env, a cloudwatchArguments) (*exporting.Source, error) {
+func openCloudwatch(env component.Env, a cloudwatchArguments) (*exportercore.Source, error) {
 	text, err := syntax.Marshal(a.normalise())
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func openCloudwatch(env component.Env, a cloudwatchArguments) (*exporting.Source
 		return nil, err
 	}
 
-	s := &exporting.Source{Instance: fmt.Sprintf("%x", md5.Sum(text))}
+	s := &exportercore.Source{Instance: fmt.Sprintf("%x", md5.Sum(text))}
 	fetchResult := client.Ask
 	if a.Decoupled.Enabled {
 		p := &poller{fetch: client.Ask}

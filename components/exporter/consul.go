@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/prometheus/consul_exporter/pkg/exporter"
 
-	"github.com/divvy-collector/divvy/internal/clients/consulguard"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
+	"github.com/divvy-collector/divvy/discovery/sdguard/consulguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Consul returns the component type prometheus.exporter.consul.
-func Consul() component.Kind { return exporting.NewKind("consul", openConsul) }
+func Consul() component.Kind { return exportercore.NewKind("consul", openConsul) }
 
 type consulArguments struct {
 	Server   string        `alloy:"server,attr,optional"`
@@ -68,7 +68,7 @@ func (a consulArguments) FindDefects() []component.Defect {
 		component.ListDefect(checkKeyPair(a.CertFile, a.KeyFile), "cert_file")...)
 }
 
-func openConsul(env component.Env, a consulArguments) (*exporting.Source, error) {
+func openConsul(env component.Env, a consulArguments) (*exportercore.Source, error) {
 	host, err := parseURLHost("server", a.serverURL())
 	if err != nil {
 		return nil, err
@@ -90,5 +90,5 @@ func openConsul(env component.Env, a consulArguments) (*exporting.Source, error)
 	}
 
 	consulguard.Install(e)
-	return &exporting.Source{Instance: host, Metrics: exporting.NewMetricsHandler("consul_exporter", e)}, nil
+	return &exportercore.Source{Instance: host, Metrics: exportercore.NewMetricsHandler("consul_exporter", e)}, nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -4,12 +4,12 @@ import (
 	"github.com/google/dnsmasq_exporter/collector"
 	"github.com/miekg/dns"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Dnsmasq returns the component type prometheus.exporter.dnsmasq.
-func Dnsmasq() component.Kind { return exporting.NewKind("dnsmasq", openDnsmasq) }
+func Dnsmasq() component.Kind { return exportercore.NewKind("dnsmasq", openDnsmasq) }
 
 type dnsmasqArguments struct {
 	Address      string `alloy:"address,attr,optional"`
@@ -22,9 +22,9 @@ func (a *dnsmasqArguments) SetToDefault() {
 	*a = dnsmasqArguments{Address: "localhost:53", LeasesFile: "/var/lib/misc/dnsmasq.leases"}
 }
 
-func openDnsmasq(_ component.Env, a dnsmasqArguments) (*exporting.Source, error) {
+func openDnsmasq(_ component.Env, a dnsmasqArguments) (*exportercore.Source, error) {
 	c := collector.New(collector.Config{
 		DnsClient: new(dns.Client), DnsmasqAddr: a.Address, LeasesPath: a.LeasesFile, ExposeLeases: a.ExposeLeases,
 	})
-	return &exporting.Source{Instance: a.Address, Metrics: exporting.NewMetricsHandler("dnsmasq_exporter", c)}, nil
+	return &exportercore.Source{Instance: a.Address, Metrics: exportercore.NewMetricsHandler("dnsmasq_exporter", c)}, nil
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Elasticsearch returns the component type prometheus.exporter.elasticsearch.
-func Elasticsearch() component.Kind { return exporting.NewKind("elasticsearch", openElasticsearch) }
+func Elasticsearch() component.Kind { return exportercore.NewKind("elasticsearch", openElasticsearch) }
 
 type elasticsearchArguments struct {
 	Address   string        `alloy:"address,attr,optional" check:"url"`
@@ -98,7 +98,7 @@ func (a *elasticsearchArguments) newClient() (*http.Client, error) {
 	return &http.Client{Timeout: a.Timeout, Transport: t}, nil
 }
 
-func openElasticsearch(env component.Env, a elasticsearchArguments) (*exporting.Source, error) {
+func openElasticsearch(env component.Env, a elasticsearchArguments) (*exportercore.Source, error) {
 	host, err := parseURLHost("address", a.Address)
 	if err != nil {
 		return nil, err
@@ -114,8 +114,8 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*exporting.
 		return nil, err
 	}
 
-	handler := exporting.NewLazyHandler()
-	return &exporting.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
+	handler := exportercore.NewLazyHandler()
+	return &exportercore.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
 		defer client.CloseIdleConnections()
 
 		info := clusterinfo.New(env.Log, client, address, a.InfoInterval)
@@ -132,7 +132,7 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*exporting.
 		group := supervise.NewGroup(ctx)
 		group.Go(func() {
 			_ = info.Run(ctx) // blocks until the first response, for at most ten seconds
-			handler.SetHandler(exporting.NewGathererHandler(maskLabel(exporting.NewRegistry("elasticsearch_exporter", list...), "url", a)))
+			handler.SetHandler(exportercore.NewGathererHandler(maskLabel(exportercore.NewRegistry("elasticsearch_exporter", list...), "url", a)))
 		})
 		fanout.forwardUpdates(ctx)
 		group.Wait()

@@ -17,9 +17,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // The target has an in-memory address and the labels that dashboards expect.
@@ -41,8 +41,8 @@ func TestExporterExportsOneTarget(t *testing.T) {
 
 // The user's labels do not override the exporter's.
 func TestExporterExportsSeveralTargets(t *testing.T) {
-	e := startExporter(t, exporting.NewKind("many", func(env component.Env, _ component.None) (*exporting.Source, error) {
-		return &exporting.Source{Instance: env.ID, Targets: []exporting.Target{{
+	e := startExporter(t, exportercore.NewKind("many", func(env component.Env, _ component.None) (*exportercore.Source, error) {
+		return &exportercore.Source{Instance: env.ID, Targets: []exportercore.Target{{
 			Name:   "one",
 			Labels: map[string]string{"job": "mine", "team": "a"},
 			Params: map[string]string{"target": "x:1", "module": ""},
@@ -73,8 +73,8 @@ func TestSourcesRunOneAfterTheOther(t *testing.T) {
 			events = append(events, fmt.Sprintf(format, a...))
 		}
 		release := make(chan struct{})
-		e := startExporter(t, exporting.NewKind("test", func(_ component.Env, a numberedArguments) (*exporting.Source, error) {
-			return &exporting.Source{
+		e := startExporter(t, exportercore.NewKind("test", func(_ component.Env, a numberedArguments) (*exportercore.Source, error) {
+			return &exportercore.Source{
 				Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 					if a.N == 1 {
 						<-release
@@ -110,8 +110,8 @@ func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		release := make(chan struct{})
-		e := startExporter(t, exporting.NewKind("test", func(component.Env, component.None) (*exporting.Source, error) {
-			return &exporting.Source{Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		e := startExporter(t, exportercore.NewKind("test", func(component.Env, component.None) (*exportercore.Source, error) {
+			return &exportercore.Source{Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 				calls.Add(1)
 				<-release
 			})}, nil
@@ -121,8 +121,8 @@ func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 				t.Errorf("status %d", w.Code)
 			}
 		}
-		if calls.Load() != exporting.MaxInFlightScrapes {
-			t.Errorf("%d goroutines hang; want %d", calls.Load(), exporting.MaxInFlightScrapes)
+		if calls.Load() != exportercore.MaxInFlightScrapes {
+			t.Errorf("%d goroutines hang; want %d", calls.Load(), exportercore.MaxInFlightScrapes)
 		}
 		close(release)
 	})
@@ -133,8 +133,8 @@ func TestStopAbandonsHungSource(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			release := make(chan struct{})
 			defer close(release)
-			kind := exporting.NewKind("test", func(component.Env, component.None) (*exporting.Source, error) {
-				s := &exporting.Source{Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
+			kind := exportercore.NewKind("test", func(component.Env, component.None) (*exportercore.Source, error) {
+				s := &exportercore.Source{Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
 				if !hangsInScrape {
 					s.Run = func(context.Context) { <-release }
 				}
@@ -159,8 +159,8 @@ func TestStopAbandonsHungSource(t *testing.T) {
 			defer cancel()
 			start := time.Now()
 			err = e.Run(ctx)
-			if took := time.Since(start) - runTime; err != nil || took != exporting.StopTimeout {
-				t.Errorf("%s: the stop took %v, with error %v; want %v", name, took, err, exporting.StopTimeout)
+			if took := time.Since(start) - runTime; err != nil || took != exportercore.StopTimeout {
+				t.Errorf("%s: the stop took %v, with error %v; want %v", name, took, err, exportercore.StopTimeout)
 			}
 		})
 	}
@@ -189,9 +189,9 @@ func TestUnixCountsProcessesByDefault(t *testing.T) {
 
 func TestReplacedSourcesAreFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var sources []weak.Pointer[exporting.Source]
-		e := startExporter(t, exporting.NewKind("test", func(component.Env, struct{}) (*exporting.Source, error) {
-			s := &exporting.Source{}
+		var sources []weak.Pointer[exportercore.Source]
+		e := startExporter(t, exportercore.NewKind("test", func(component.Env, struct{}) (*exportercore.Source, error) {
+			s := &exportercore.Source{}
 			sources = append(sources, weak.Make(s))
 			return s, nil
 		}), "")

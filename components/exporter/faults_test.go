@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // Configured servers are trusted, so their responses are not fuzzed. These tests cover the faults

@@ -10,10 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/runtime/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 )
 
 // newFetchHandler returns a handler that calls fetchResult for each scrape and serves the result.
@@ -25,7 +25,7 @@ func newFetchHandler(fetchResult func(context.Context) (prometheus.Gatherer, err
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		exporting.NewGathererHandler(g).ServeHTTP(w, r)
+		exportercore.NewGathererHandler(g).ServeHTTP(w, r)
 	})
 }
 

@@ -15,14 +15,14 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"google.golang.org/api/option"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/azure"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // newFuzzedGitHub returns the GitHub exporter behind a proxy that adds the rate limits.
 func newFuzzedGitHub(t testing.TB) component.Kind {
-	return exporting.NewKind("github", func(env component.Env, a githubArguments) (*exporting.Source, error) {
+	return exportercore.NewKind("github", func(env component.Env, a githubArguments) (*exportercore.Source, error) {
 		server, err := url.Parse(a.URL)
 		if err != nil {
 			return nil, err
@@ -62,15 +62,15 @@ func (s fixedServer) RoundTrip(req *http.Request) (*http.Response, error) {
 // newFuzzedGCP returns an exporter with new collectors for each scrape, because a collector keeps
 // every delta series that it has seen.
 func newFuzzedGCP() component.Kind {
-	return exporting.NewKind("gcp", func(env component.Env, s fixedServer) (*exporting.Source, error) {
+	return exportercore.NewKind("gcp", func(env component.Env, s fixedServer) (*exportercore.Source, error) {
 		a := gcpArguments{Projects: []string{"p"}, Prefixes: []string{"a"}, IngestDelay: true}
-		return &exporting.Source{Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		return &exportercore.Source{Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			list, err := a.newCollectors(r.Context(), env, &http.Client{Transport: s}, option.WithEndpoint(s.URL))
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return
 			}
-			exporting.NewMetricsHandler("", list...).ServeHTTP(w, r)
+			exportercore.NewMetricsHandler("", list...).ServeHTTP(w, r)
 		})}, nil
 	})
 }
@@ -89,14 +89,14 @@ func (fixedToken) GetToken(context.Context, policy.TokenRequestOptions) (azcore.
 // newFuzzedAzure returns an exporter with a new client for each scrape, because a client requests
 // the name of a subscription only once.
 func newFuzzedAzure() component.Kind {
-	return exporting.NewKind("azure", func(env component.Env, s fixedServer) (*exporting.Source, error) {
+	return exportercore.NewKind("azure", func(env component.Env, s fixedServer) (*exportercore.Source, error) {
 		const endpoint = "https://azure.invalid"
 		settings := azure.Settings{
 			Cloud:         cloud.Configuration{Services: map[cloud.ServiceName]cloud.ServiceConfiguration{cloud.ResourceManager: {Audience: endpoint, Endpoint: endpoint}}},
 			Subscriptions: []string{"s"}, Type: "t", Metrics: []string{"Egress"}, Tags: []string{"owner"}, Name: "azure_{metric}_{aggregation}_{unit}", Help: "{metric}",
 		}
 		options := azcore.ClientOptions{Transport: &http.Client{Transport: s}, Retry: policy.RetryOptions{MaxRetries: -1}}
-		return &exporting.Source{Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		return &exportercore.Source{Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			client, err := azure.New(settings, fixedToken{}, options, env.Log)
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)

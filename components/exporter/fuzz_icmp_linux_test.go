@@ -21,7 +21,7 @@ import (
 	"golang.org/x/net/ipv6"
 	linux "golang.org/x/sys/unix"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 func enableLoopback() error {

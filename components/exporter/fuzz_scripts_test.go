@@ -8,7 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // newScript returns a script for pairs of pattern and response. Seeds in testdata select an

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gosnmp/gosnmp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 const (

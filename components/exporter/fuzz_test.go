@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // A fuzzedExporter is a running exporter and its server.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // A scriptedExporter is an exporter and its scripted server.

@@ -17,12 +17,12 @@ import (
 	"google.golang.org/api/monitoring/v3"
 	"google.golang.org/api/option"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // GCP returns the component type prometheus.exporter.gcp.
-func GCP() component.Kind { return exporting.NewKind("gcp", openGCP) }
+func GCP() component.Kind { return exportercore.NewKind("gcp", openGCP) }
 
 // gcpArguments are the arguments of prometheus.exporter.gcp. Their YAML must not change, because
 // the instance label is its hash, as in Alloy.
@@ -76,9 +76,9 @@ func hashArguments(arguments any) string {
 	return fmt.Sprintf("%x", md5.Sum(text))
 }
 
-func openGCP(env component.Env, a gcpArguments) (*exporting.Source, error) {
-	handler := exporting.NewLazyHandler()
-	return &exporting.Source{Instance: hashArguments(a), Metrics: handler, Run: func(ctx context.Context) {
+func openGCP(env component.Env, a gcpArguments) (*exportercore.Source, error) {
+	handler := exportercore.NewLazyHandler()
+	return &exportercore.Source{Instance: hashArguments(a), Metrics: handler, Run: func(ctx context.Context) {
 		client, err := google.DefaultClient(ctx, monitoring.MonitoringReadScope)
 		if err != nil {
 			env.Log.Error("cannot log in to Google Cloud", "err", err)
@@ -92,7 +92,7 @@ func openGCP(env component.Env, a gcpArguments) (*exporting.Source, error) {
 			return
 		}
 
-		handler.SetHandler(exporting.NewMetricsHandler("gcp_exporter", list...))
+		handler.SetHandler(exportercore.NewMetricsHandler("gcp_exporter", list...))
 		<-ctx.Done()
 		client.CloseIdleConnections()
 	}}, nil

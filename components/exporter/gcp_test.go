@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/api/option"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 )
 
 // A Cloud Monitoring time series becomes a metric with the same labels.
@@ -34,7 +34,7 @@ func TestGCPExportsProjectMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := httptest.NewRecorder()
-	exporting.NewMetricsHandler("gcp_exporter", list...).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	exportercore.NewMetricsHandler("gcp_exporter", list...).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if want := `stackdriver_gce_instance_compute_googleapis_com_instance_uptime{instance_name="a",project_id="p",unit=""} 7`; !strings.Contains(w.Body.String(), want) {
 		t.Errorf("no %s in\n%s", want, w.Body)
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/exporters/github"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
+	"github.com/divvy-collector/divvy/exporters/github"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // GitHub returns the component type prometheus.exporter.github.
-func GitHub() component.Kind { return exporting.NewKind("github", openGitHub) }
+func GitHub() component.Kind { return exportercore.NewKind("github", openGitHub) }
 
 type githubArguments struct {
 	URL           string   `alloy:"api_url,attr,optional" check:"url"`
@@ -52,7 +52,7 @@ func (a *githubArguments) Validate() error {
 	return nil
 }
 
-func openGitHub(env component.Env, a githubArguments) (*exporting.Source, error) {
+func openGitHub(env component.Env, a githubArguments) (*exportercore.Source, error) {
 	host, err := parseURLHost("api_url", a.URL)
 	if err != nil {
 		return nil, err
@@ -63,13 +63,13 @@ func openGitHub(env component.Env, a githubArguments) (*exporting.Source, error)
 	}
 
 	client := github.NewClient(config, env.Log)
-	return &exporting.Source{Instance: host, Metrics: newFetchHandler(func(ctx context.Context) (prometheus.Gatherer, error) {
+	return &exportercore.Source{Instance: host, Metrics: newFetchHandler(func(ctx context.Context) (prometheus.Gatherer, error) {
 		series, err := client.Scrape(ctx)
 		if err != nil {
 			env.Log.Error("cannot read from GitHub", "err", err)
-			return exporting.NewRegistry("github_exporter"), nil
+			return exportercore.NewRegistry("github_exporter"), nil
 		}
-		return exporting.NewRegistry("github_exporter", series), nil
+		return exportercore.NewRegistry("github_exporter", series), nil
 	})}, nil
 }
 

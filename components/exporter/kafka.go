@@ -16,15 +16,15 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/kafkalogin"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
+	"github.com/divvy-collector/divvy/exporters/kafka"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Kafka returns the component type prometheus.exporter.kafka.
-func Kafka() component.Kind { return exporting.NewKind("kafka", openKafka) }
+func Kafka() component.Kind { return exportercore.NewKind("kafka", openKafka) }
 
 type kafkaArguments struct {
 	Brokers     []string `alloy:"kafka_uris,attr"`        // HOST:PORT
@@ -107,13 +107,13 @@ func (a *kafkaArguments) Validate() error {
 }
 
 // loadConfig returns the configuration of the collector. It reads the files for TLS.
-func (a *kafkaArguments) loadConfig(log *slog.Logger) (c kafkastats.Config, err error) {
-	c = kafkastats.Config{
+func (a *kafkaArguments) loadConfig(log *slog.Logger) (c kafka.Config, err error) {
+	c = kafka.Config{
 		Brokers:         a.Brokers,
 		Version:         a.Version,
 		Log:             log,
-		Topics:          kafkastats.Filter{Include: regexp.MustCompile(a.Topics), Exclude: regexp.MustCompile(a.ExcludeTopics)},
-		Groups:          kafkastats.Filter{Include: regexp.MustCompile(a.Groups), Exclude: regexp.MustCompile(a.ExcludeGroups)},
+		Topics:          kafka.Filter{Include: regexp.MustCompile(a.Topics), Exclude: regexp.MustCompile(a.ExcludeTopics)},
+		Groups:          kafka.Filter{Include: regexp.MustCompile(a.Groups), Exclude: regexp.MustCompile(a.ExcludeGroups)},
 		AssignedOnly:    !a.OffsetShowAll,
 		RefreshInterval: a.RefreshInterval,
 		Workers:         a.TopicWorkers,
@@ -136,7 +136,7 @@ func (a *kafkaArguments) loadConfig(log *slog.Logger) (c kafkastats.Config, err 
 			Service:    a.GSSAPIService,
 			NoFAST:     a.SASLNoFast,
 		}
-		c.SASL = &kafkastats.SASL{Mechanism: a.SASLMechanism, NoHandshake: !a.SASLHandshake, Credentials: credentials}
+		c.SASL = &kafka.SASL{Mechanism: a.SASLMechanism, NoHandshake: !a.SASLHandshake, Credentials: credentials}
 	}
 
 	if a.UseTLS {
@@ -187,32 +187,32 @@ func (a *kafkaArguments) parseLabels() prometheus.Labels {
 	return out
 }
 
-func openKafka(env component.Env, a kafkaArguments) (*exporting.Source, error) {
+func openKafka(env component.Env, a kafkaArguments) (*exportercore.Source, error) {
 	instance := a.Instance
 	if len(a.Brokers) == 1 {
 		instance = a.Brokers[0]
 	}
 
-	handler := exporting.NewLazyHandler()
-	return &exporting.Source{Instance: instance, Metrics: handler, Run: func(ctx context.Context) {
+	handler := exportercore.NewLazyHandler()
+	return &exportercore.Source{Instance: instance, Metrics: handler, Run: func(ctx context.Context) {
 		c := a.connect(ctx, env.Log)
 		if c == nil {
 			return
 		}
 		defer c.Close()
 
-		handler.SetHandler(exporting.NewMetricsHandler("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
+		handler.SetHandler(exportercore.NewMetricsHandler("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
 		<-ctx.Done()
 	}}, nil
 }
 
 // connect returns a collector when a broker has responded, or nil if ctx is done first.
-func (a *kafkaArguments) connect(ctx context.Context, log *slog.Logger) *kafkastats.Collector {
+func (a *kafkaArguments) connect(ctx context.Context, log *slog.Logger) *kafka.Collector {
 	for last := ""; ; {
-		var c *kafkastats.Collector
+		var c *kafka.Collector
 		config, err := a.loadConfig(log)
 		if err == nil {
-			c, err = kafkastats.Open(ctx, config)
+			c, err = kafka.Open(ctx, config)
 		}
 		if err == nil || ctx.Err() != nil {
 			return c

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
-	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/exporters/kafka"
+	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // startOrdersBroker returns a broker whose topic orders has 42 records. The group shop has read 40.
@@ -68,7 +68,7 @@ func openKafkaCollector(t *testing.T, address string, change func(*kafkaArgument
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := kafkastats.Open(t.Context(), config)
+	c, err := kafka.Open(t.Context(), config)
 	if err == nil {
 		c.Close()
 	}

@@ -1,10 +1,10 @@
 // Package exporter implements the prometheus.exporter components. They expose the metrics of this
 // machine, a database or another system as targets at an address that only this process can dial.
-// Package internal/components/exporting has the adapter that they share.
+// Package components/exporter/exportercore has the adapter that they share.
 package exporter
 
 import (
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -41,11 +41,11 @@ func Kinds() []component.Kind {
 }
 
 // Exports are the scrape targets of an exporter.
-type Exports = exporting.Exports
+type Exports = exportercore.Exports
 
 // Self returns the component type prometheus.exporter.self, which exposes divvy's own metrics.
-func Self() component.Kind { return exporting.Self() }
+func Self() component.Kind { return exportercore.Self() }
 
 // Unix returns the component type prometheus.exporter.unix, which exposes the host metrics of
 // node_exporter.
-func Unix() component.Kind { return exporting.Unix() }
+func Unix() component.Kind { return exportercore.Unix() }

@@ -10,16 +10,16 @@ import (
 
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/components/kubernetes"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/kube/objectstate"
-	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/exporters/kubestate"
+	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -50,8 +50,8 @@ func (a *kubeStateArguments) Validate() error {
 	return errors.Join(a.buildSettings().Validate(), a.Client.Validate())
 }
 
-func (a *kubeStateArguments) buildSettings() objectstate.Settings {
-	return objectstate.Settings{
+func (a *kubeStateArguments) buildSettings() kubestate.Settings {
+	return kubestate.Settings{
 		Resources:       a.Resources,
 		Namespaces:      a.Namespaces,
 		MetricAllowlist: a.MetricAllowlist,
@@ -65,18 +65,18 @@ func (a *kubeStateArguments) buildSettings() objectstate.Settings {
 // its targets change while it runs, and many of them may be scraped at once.
 type kubeState struct {
 	env       component.Env
-	exporter  *objectstate.Exporter
+	exporter  *kubestate.Exporter
 	arguments *kubeStateArguments // of exporter; only Update uses them
 
-	status   *cell.Cell[objectstate.Status]
+	status   *cell.Cell[kubestate.Status]
 	health   component.Condition
 	isPrimed atomic.Bool
 }
 
 func newKubeState(env component.Env, a kubeStateArguments) (component.Instance[kubeStateArguments], error) {
-	k := &kubeState{env: env, status: cell.New(objectstate.Status{})}
+	k := &kubeState{env: env, status: cell.New(kubestate.Status{})}
 	k.health.Set(component.Healthy, "not connected yet")
-	k.exporter = objectstate.New(objectstate.Config{
+	k.exporter = kubestate.New(kubestate.Config{
 		Node:    env.Sharing,
 		Memory:  env.Memory,
 		Locate:  k.locateShard,
@@ -115,22 +115,22 @@ func (k *kubeState) Run(ctx context.Context) error {
 	return nil
 }
 
-func (k *kubeState) buildTarget(shard objectstate.Shard) args.Target {
-	labels := exporting.BuildCommonLabels(k.env, "kube_state", k.env.ID)
+func (k *kubeState) buildTarget(shard kubestate.Shard) args.Target {
+	labels := exportercore.BuildCommonLabels(k.env, "kube_state", k.env.ID)
 	labels["job"] = "kube-state-metrics" // the standard dashboards and alerts select it
 	labels["__param_shard"] = string(shard)
-	labels[objectstate.ShardLabel] = string(shard)
+	labels[kubestate.ShardLabel] = string(shard)
 	labels[lastpage.Label] = "true" // objects are also deleted while their target moves
 	return args.FromMap(labels)
 }
 
 // locateShard returns the keys that prometheus.scrape derives from the target of a shard.
-func (k *kubeState) locateShard(shard objectstate.Shard) owner.Spot {
+func (k *kubeState) locateShard(shard kubestate.Shard) owner.Spot {
 	labels := k.buildTarget(shard).Target
 	return owner.Spot{Key: owner.TargetKey(labels), Fetch: owner.FetchKey(labels), Place: owner.PlaceOf(labels)}
 }
 
-func (k *kubeState) exportShards(shards []objectstate.Shard) {
+func (k *kubeState) exportShards(shards []kubestate.Shard) {
 	targets := make([]args.Target, 0, len(shards))
 	for _, shard := range shards {
 		targets = append(targets, k.buildTarget(shard))
@@ -139,7 +139,7 @@ func (k *kubeState) exportShards(shards []objectstate.Shard) {
 }
 
 // recordStatus updates the health, and logs the start and the end of a failure.
-func (k *kubeState) recordStatus(s objectstate.Status) {
+func (k *kubeState) recordStatus(s kubestate.Status) {
 	k.status.Set(s)
 	if s.IsPrimed {
 		k.isPrimed.Store(true)
@@ -195,12 +195,12 @@ func (k *kubeState) Handler() http.Handler {
 
 func (k *kubeState) serveScrape(w http.ResponseWriter, r *http.Request) {
 	// The response precedes the scraper's own timeout, so that the target shows the cause.
-	ctx, cancel := context.WithTimeout(r.Context(), exporting.ParseScrapeTimeout(r)*19/20)
+	ctx, cancel := context.WithTimeout(r.Context(), exportercore.ParseScrapeTimeout(r)*19/20)
 	defer cancel()
 
-	page, err := k.exporter.ReadPage(ctx, objectstate.Shard(r.URL.Query().Get("shard")))
+	page, err := k.exporter.ReadPage(ctx, kubestate.Shard(r.URL.Query().Get("shard")))
 	switch {
-	case errors.Is(err, objectstate.ErrUnknownShard):
+	case errors.Is(err, kubestate.ErrUnknownShard):
 		http.Error(w, err.Error()+": set the parameter shard as in the exported targets", http.StatusNotFound)
 	case err != nil:
 		http.Error(w, status.HidePasswords(err.Error()), http.StatusServiceUnavailable)

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
+	"github.com/divvy-collector/divvy/exporters/connguard/sqlguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

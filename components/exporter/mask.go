@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/redact"
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // maskLabel returns g, with the secrets of the arguments masked in the label of that name. Other
@@ -40,6 +40,6 @@ var quotedValue = regexp.MustCompile(" `[^`]*`")
 
 // explainModulesError returns err without the quoted values, which may contain credentials.
 func explainModulesError(modules []byte, err error) error {
-	err = text.ExplainError(modules, true, err)
+	err = charset.ExplainError(modules, true, err)
 	return fmt.Errorf("read the modules: %s", quotedValue.ReplaceAllString(err.Error(), ""))
 }

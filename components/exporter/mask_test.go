@@ -7,12 +7,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 )
 
 func TestOnlyTheNamedLabelIsMasked(t *testing.T) {
 	gauge := prometheus.NewGauge(prometheus.GaugeOpts{Name: "a", Help: "A.", ConstLabels: prometheus.Labels{"db": "shop-1", "err": "AUTH shop-1 failed"}})
-	masked := maskLabel(exporting.NewRegistry("", gauge), "err", redisArguments{Password: "shop-1"})
+	masked := maskLabel(exportercore.NewRegistry("", gauge), "err", redisArguments{Password: "shop-1"})
 	want := "# HELP a A.\n# TYPE a gauge\n" + `a{db="shop-1",err="AUTH (redacted) failed"} 0` + "\n"
 	if err := testutil.GatherAndCompare(masked, strings.NewReader(want)); err != nil {
 		t.Error(err)
@@ -22,7 +22,7 @@ func TestOnlyTheNamedLabelIsMasked(t *testing.T) {
 func TestInstanceHasNoCredentials(t *testing.T) {
 	f := func(address, want string) {
 		t.Helper()
-		if got := exporting.HideCredentials(address); got != want {
+		if got := exportercore.HideCredentials(address); got != want {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}

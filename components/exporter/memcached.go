@@ -12,15 +12,15 @@ import (
 
 	"github.com/prometheus/memcached_exporter/pkg/exporter"
 
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/exporters/connguard"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
+	"github.com/divvy-collector/divvy/exporters/connguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Memcached returns the component type prometheus.exporter.memcached.
-func Memcached() component.Kind { return exporting.NewKind("memcached", openMemcached) }
+func Memcached() component.Kind { return exportercore.NewKind("memcached", openMemcached) }
 
 type memcachedArguments struct {
 	Address string        `alloy:"address,attr,optional"`
@@ -33,7 +33,7 @@ func (a *memcachedArguments) SetToDefault() {
 	*a = memcachedArguments{Address: "localhost:11211", Timeout: time.Second}
 }
 
-func openMemcached(env component.Env, a memcachedArguments) (*exporting.Source, error) {
+func openMemcached(env component.Env, a memcachedArguments) (*exportercore.Source, error) {
 	var tlsConfig *tls.Config
 	if a.TLS != nil {
 		settings := a.TLS.Prometheus()
@@ -52,7 +52,7 @@ func openMemcached(env component.Env, a memcachedArguments) (*exporting.Source, 
 
 	const withSlabMetrics = true
 	collector := exporter.New(a.Address, a.Timeout, log, tlsConfig, withSlabMetrics)
-	return &exporting.Source{Instance: a.Address, Metrics: exporting.NewMetricsHandler("memcached_exporter", collector)}, nil
+	return &exportercore.Source{Instance: a.Address, Metrics: exportercore.NewMetricsHandler("memcached_exporter", collector)}, nil
 }
 
 // checkProtocol returns an error if another kind of server responds on a new connection. It ignores

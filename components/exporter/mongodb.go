@@ -10,14 +10,14 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/mongodb"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // MongoDB returns the component type prometheus.exporter.mongodb.
 func MongoDB() component.Kind {
-	k := exporting.NewKind("mongodb", openMongoDB)
+	k := exportercore.NewKind("mongodb", openMongoDB)
 	k.IsMissing = mongodb.ErrMissing != nil
 	return k
 }
@@ -77,19 +77,19 @@ func (a *mongodbArguments) parseHosts() (string, error) {
 	return host, nil
 }
 
-func openMongoDB(env component.Env, a mongodbArguments) (*exporting.Source, error) {
+func openMongoDB(env component.Env, a mongodbArguments) (*exportercore.Source, error) {
 	host, err := a.parseHosts()
 	if err != nil {
 		return nil, err
 	}
 
 	enabled := map[string]bool{}
-	exporting.ForEachField(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
+	exportercore.ForEachField(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
 		name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 		enabled[name] = a.All || v.Bool()
 	})
 
-	return &exporting.Source{Instance: host, Metrics: mongodb.New(mongodb.Settings{
+	return &exportercore.Source{Instance: host, Metrics: mongodb.New(mongodb.Settings{
 		URI:           string(a.URI),
 		Direct:        a.Direct,
 		Discover:      a.Discover || a.All,

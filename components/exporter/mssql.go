@@ -11,14 +11,14 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	mssql "github.com/microsoft/go-mssqldb"
 
-	"github.com/divvy-collector/divvy/exporters/queries"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
+	"github.com/divvy-collector/divvy/exporters/connguard/sqlguard"
+	"github.com/divvy-collector/divvy/exporters/sqlquery"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // MSSQL returns the component type prometheus.exporter.mssql.
-func MSSQL() component.Kind { return exporting.NewKind("mssql", openMSSQL) }
+func MSSQL() component.Kind { return exportercore.NewKind("mssql", openMSSQL) }
 
 type mssqlArguments struct {
 	Connection alloytypes.Secret         `alloy:"connection_string,attr"`
@@ -66,14 +66,14 @@ func (a *mssqlArguments) parseHost() (string, error) {
 //go:embed mssql.yaml
 var mssqlQueries string
 
-func (a *mssqlArguments) parseQueries() (*queries.Set, error) {
+func (a *mssqlArguments) parseQueries() (*sqlquery.Set, error) {
 	if a.Queries.Value != "" {
-		return queries.Parse(a.Queries.Value)
+		return sqlquery.Parse(a.Queries.Value)
 	}
-	return queries.Parse(mssqlQueries)
+	return sqlquery.Parse(mssqlQueries)
 }
 
-func openMSSQL(env component.Env, a mssqlArguments) (*exporting.Source, error) {
+func openMSSQL(env component.Env, a mssqlArguments) (*exportercore.Source, error) {
 	host, err := a.parseHost()
 	if err != nil {
 		return nil, err
@@ -87,15 +87,15 @@ func openMSSQL(env component.Env, a mssqlArguments) (*exporting.Source, error) {
 		return nil, errors.New("connection_string has a parameter that is not valid for SQL Server")
 	}
 
-	handler := exporting.NewLazyHandler()
-	return &exporting.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
+	handler := exportercore.NewLazyHandler()
+	return &exportercore.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
 		db := sql.OpenDB(sqlguard.CatchLoginPanics(connector)) // connects at the first scrape
 		defer db.Close()
 		db.SetMaxIdleConns(a.MaxIdle)
 		db.SetMaxOpenConns(a.MaxOpen)
 		db.SetConnMaxLifetime(a.Lifetime)
 
-		handler.SetHandler(exporting.NewMetricsHandler("mssql", &queries.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
+		handler.SetHandler(exportercore.NewMetricsHandler("mssql", &sqlquery.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
 		<-ctx.Done()
 	}}, nil
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 func TestUnreachableMSSQLIsDown(t *testing.T) {

@@ -14,19 +14,19 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/mysql"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // MySQL returns the component type prometheus.exporter.mysql.
-func MySQL() component.Kind { return exporting.NewKind("mysql", openMySQL) }
+func MySQL() component.Kind { return exportercore.NewKind("mysql", openMySQL) }
 
 // mysqlArguments are the arguments of prometheus.exporter.mysql. A "flag" tag names the
 // corresponding flag of mysqld_exporter.
 type mysqlArguments struct {
-	Source     alloytypes.Secret        `alloy:"data_source_name,attr,optional"`
-	Collectors exporting.CollectorLists `alloy:",squash"`
+	Source     alloytypes.Secret           `alloy:"data_source_name,attr,optional"`
+	Collectors exportercore.CollectorLists `alloy:",squash"`
 
 	LockWaitTimeout int  `alloy:"lock_wait_timeout,attr,optional"` // in seconds
 	LimitLockWait   bool `alloy:"enable_lock_wait_timeout,attr,optional"`
@@ -105,14 +105,14 @@ func (a mysqlArguments) buildFlags(enabled []string) map[string][]string {
 	out := map[string][]string{}
 	for field, block := range reflect.ValueOf(a).Fields() {
 		if slices.Contains(enabled, field.Tag.Get("collector")) {
-			maps.Copy(out, exporting.ExtractFlags(block))
+			maps.Copy(out, exportercore.ExtractFlags(block))
 		}
 	}
 	return out
 }
 
 // openMySQL opens a source. The data source name defaults to an environment variable.
-func openMySQL(env component.Env, a mysqlArguments) (*exporting.Source, error) {
+func openMySQL(env component.Env, a mysqlArguments) (*exportercore.Source, error) {
 	const variable = "MYSQLD_EXPORTER_DATA_SOURCE_NAME"
 	s := mysql.Settings{
 		Source:         cmp.Or(string(a.Source), os.Getenv(variable)),
@@ -138,10 +138,10 @@ func openMySQL(env component.Env, a mysqlArguments) (*exporting.Source, error) {
 		return nil, err
 	}
 
-	return &exporting.Source{
+	return &exportercore.Source{
 		Instance: instance,
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			exporting.NewMetricsHandler("mysqld_exporter", e.Within(r.Context(), exporting.ParseScrapeTimeout(r)*9/10)).ServeHTTP(w, r)
+			exportercore.NewMetricsHandler("mysqld_exporter", e.Within(r.Context(), exportercore.ParseScrapeTimeout(r)*9/10)).ServeHTTP(w, r)
 		}),
 	}, nil
 }

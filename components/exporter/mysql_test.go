@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // startMySQL starts a MariaDB server and returns its address.

@@ -11,15 +11,15 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/postgres"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Postgres returns the component type prometheus.exporter.postgres.
 func Postgres() component.Kind {
-	return exporting.NewKind("postgres", openPostgres, trait.NamesSharedInstance)
+	return exportercore.NewKind("postgres", openPostgres, trait.NamesSharedInstance)
 }
 
 type postgresArguments struct {
@@ -78,7 +78,7 @@ func (a *postgresArguments) Validate() error {
 }
 
 // openPostgres opens a source. The data source names default to an environment variable.
-func openPostgres(env component.Env, a postgresArguments) (*exporting.Source, error) {
+func openPostgres(env component.Env, a postgresArguments) (*exportercore.Source, error) {
 	s := postgres.Settings{
 		Collectors:      a.Collectors,
 		WithoutDefaults: a.DisableDefaults,
@@ -119,10 +119,10 @@ func openPostgres(env component.Env, a postgresArguments) (*exporting.Source, er
 	if err != nil {
 		return nil, err
 	}
-	return &exporting.Source{
+	return &exportercore.Source{
 		Instance: instance,
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			exporting.NewMetricsHandler("postgres_exporter", e.Within(exporting.ParseScrapeTimeout(r)*9/10)...).ServeHTTP(w, r)
+			exportercore.NewMetricsHandler("postgres_exporter", e.Within(exportercore.ParseScrapeTimeout(r)*9/10)...).ServeHTTP(w, r)
 		}),
 		Run: func(ctx context.Context) {
 			<-ctx.Done()

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // startPostgres starts a PostgreSQL server and returns its port.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // buildQuery returns the query string for the __param_ labels of a target.

@@ -5,13 +5,13 @@ import (
 
 	"github.com/ncabatoff/process-exporter/config"
 
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/process"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Process returns the component type prometheus.exporter.process.
-func Process() component.Kind { return exporting.NewKind("process", openProcess) }
+func Process() component.Kind { return exportercore.NewKind("process", openProcess) }
 
 type processArguments struct {
 	ProcFSPath        string           `alloy:"procfs_path,attr,optional"`
@@ -52,7 +52,7 @@ func (a *processArguments) buildMatcherRules() (list config.MatcherRules) {
 	return list
 }
 
-func openProcess(env component.Env, a processArguments) (*exporting.Source, error) {
+func openProcess(env component.Env, a processArguments) (*exportercore.Source, error) {
 	if len(a.Matchers) == 0 {
 		env.Log.Warn("there is no matcher block, so no process is reported")
 	}
@@ -70,8 +70,8 @@ func openProcess(env component.Env, a processArguments) (*exporting.Source, erro
 		return nil, err
 	}
 
-	return &exporting.Source{
-		Metrics: exporting.NewMetricsHandler("process_exporter", c),
+	return &exportercore.Source{
+		Metrics: exportercore.NewMetricsHandler("process_exporter", c),
 		Run: func(ctx context.Context) {
 			c.Begin()
 			<-ctx.Done()

@@ -20,13 +20,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Redis returns the component type prometheus.exporter.redis.
-func Redis() component.Kind { return exporting.NewKind("redis", openRedis) }
+func Redis() component.Kind { return exportercore.NewKind("redis", openRedis) }
 
 type redisArguments struct {
 	Address           string        `alloy:"redis_addr,attr"`
@@ -172,7 +172,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 	return o, nil
 }
 
-func openRedis(env component.Env, a redisArguments) (*exporting.Source, error) {
+func openRedis(env component.Env, a redisArguments) (*exportercore.Source, error) {
 	options, err := a.loadOptions()
 	if err != nil {
 		return nil, err
@@ -201,9 +201,9 @@ func openRedis(env component.Env, a redisArguments) (*exporting.Source, error) {
 		name = ""
 	}
 	a.Password = alloytypes.Secret(options.Password) // may be from a file
-	g := maskLabel(exporting.NewRegistry(name, collector), "err", a)
+	g := maskLabel(exportercore.NewRegistry(name, collector), "err", a)
 
-	s := &exporting.Source{Instance: removeRedisCredentials(a.Address), Metrics: exporting.NewGathererHandler(g)}
+	s := &exportercore.Source{Instance: removeRedisCredentials(a.Address), Metrics: exportercore.NewGathererHandler(g)}
 	if a.ExporterMetrics {
 		s.Metrics = countScrapes(g)
 	}
@@ -226,7 +226,7 @@ func removeRedisCredentials(address string) string {
 // countScrapes serves the metrics of g and the number of scrapes.
 func countScrapes(g prometheus.Gatherer) http.Handler {
 	own := prometheus.NewRegistry()
-	return promhttp.InstrumentMetricHandler(own, exporting.NewGathererHandler(prometheus.Gatherers{g, own}))
+	return promhttp.InstrumentMetricHandler(own, exportercore.NewGathererHandler(prometheus.Gatherers{g, own}))
 }
 
 // A redisErrorCollector logs the error that redis_exporter reports in a label, and replaces it if it

@@ -12,7 +12,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/oliver006/redis_exporter/exporter"
 
-	"github.com/divvy-collector/divvy/internal/exporters/connguard"
+	"github.com/divvy-collector/divvy/exporters/connguard"
 )
 
 // A redisServer is a parsed redis_addr.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // startRedis starts a server and returns its address.

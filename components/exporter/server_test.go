@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // findProgram returns the path of an executable, which Debian may install outside PATH. It skips

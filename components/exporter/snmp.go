@@ -12,15 +12,15 @@ import (
 	"github.com/prometheus/snmp_exporter/config"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/snmp"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/exporters/snmpconfig"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/exporters/snmp/snmpconfig"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // SNMP returns the component type prometheus.exporter.snmp.
-func SNMP() component.Kind { return exporting.NewKind("snmp", openSNMP, trait.NamesInstance) }
+func SNMP() component.Kind { return exportercore.NewKind("snmp", openSNMP, trait.NamesInstance) }
 
 type snmpArguments struct {
 	// Modules and auths, in snmp_exporter's format; if neither field is set, the built-in ones
@@ -80,8 +80,8 @@ func (a *snmpArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *snmpArguments) buildTargets() ([]exporting.Target, error) {
-	list, err := exporting.ParseTargets(a.Targets, "module", "auth", "walk_params", "snmp_context")
+func (a *snmpArguments) buildTargets() ([]exportercore.Target, error) {
+	list, err := exportercore.ParseTargets(a.Targets, "module", "auth", "walk_params", "snmp_context")
 	for _, t := range list {
 		t.Params["name"] = t.Name
 		delete(t.Labels, "target") // as in Alloy
@@ -91,7 +91,7 @@ func (a *snmpArguments) buildTargets() ([]exporting.Target, error) {
 		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
-		list = append(list, exporting.Target{Name: b.Name, Labels: b.Labels, Params: map[string]string{
+		list = append(list, exportercore.Target{Name: b.Name, Labels: b.Labels, Params: map[string]string{
 			"target":       b.Address,
 			"module":       b.Module,
 			"auth":         b.Auth,
@@ -126,7 +126,7 @@ func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	return custom, nil
 }
 
-func openSNMP(env component.Env, a snmpArguments) (*exporting.Source, error) {
+func openSNMP(env component.Env, a snmpArguments) (*exportercore.Source, error) {
 	targets, err := a.buildTargets()
 	if err != nil {
 		return nil, err
@@ -159,5 +159,5 @@ func openSNMP(env component.Env, a snmpArguments) (*exporting.Source, error) {
 	usesCredentials := func(q url.Values) bool {
 		return hasSNMPCredentials(e.Config.Auths[cmp.Or(q.Get("auth"), "public_v2")])
 	}
-	return &exporting.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(e, targets, usesCredentials)}, nil
+	return &exportercore.Source{Instance: env.ID, Targets: targets, Metrics: guardCredentials(e, targets, usesCredentials)}, nil
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Squid returns the component type prometheus.exporter.squid.
-func Squid() component.Kind { return exporting.NewKind("squid", openSquid) }
+func Squid() component.Kind { return exportercore.NewKind("squid", openSquid) }
 
 type squidArguments struct {
 	Address  string            `alloy:"address,attr"`
@@ -41,12 +41,12 @@ func (a *squidArguments) parseAddress() (string, int, error) {
 // enableSquidServiceTimes sets a variable of the exporter that its own program sets by default.
 var enableSquidServiceTimes = sync.OnceFunc(func() { collector.ExtractServiceTimes = true })
 
-func openSquid(_ component.Env, a squidArguments) (*exporting.Source, error) {
+func openSquid(_ component.Env, a squidArguments) (*exportercore.Source, error) {
 	host, port, err := a.parseAddress()
 	if err != nil {
 		return nil, err
 	}
 	enableSquidServiceTimes()
 	e := collector.New(&collector.CollectorConfig{Hostname: host, Port: port, Login: a.Username, Password: string(a.Password)})
-	return &exporting.Source{Instance: a.Address, Metrics: exporting.NewMetricsHandler("squid_exporter", e, version.NewCollector("squid"))}, nil
+	return &exportercore.Source{Instance: a.Address, Metrics: exportercore.NewMetricsHandler("squid_exporter", e, version.NewCollector("squid"))}, nil
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Static returns the component type prometheus.exporter.static, which serves metrics written in the
 // configuration.
 func Static() component.Kind {
-	return exporting.NewKind("static", openStatic, trait.NamesInstance).At(component.Experimental)
+	return exportercore.NewKind("static", openStatic, trait.NamesInstance).At(component.Experimental)
 }
 
 type staticArguments struct {
@@ -35,8 +35,8 @@ func (a *staticArguments) Validate() error {
 // responseBody returns the text with the final newline that the format requires.
 func (a *staticArguments) responseBody() string { return strings.TrimSuffix(a.Text, "\n") + "\n" }
 
-func openStatic(env component.Env, a staticArguments) (*exporting.Source, error) {
-	return &exporting.Source{Instance: env.ID, Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func openStatic(env component.Env, a staticArguments) (*exportercore.Source, error) {
+	return &exportercore.Source{Instance: env.ID, Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain)))
 		_, _ = w.Write([]byte(a.responseBody()))
 	})}, nil

@@ -14,12 +14,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/statsd"
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Statsd returns the component type prometheus.exporter.statsd.
@@ -137,7 +137,7 @@ func newStatsd(env component.Env, a statsdArguments) (component.Instance[statsdA
 	if err := e.Update(a); err != nil {
 		return nil, err
 	}
-	exporting.ExportTargets(env, "statsd", env.ID, nil)
+	exportercore.ExportTargets(env, "statsd", env.ID, nil)
 	return e, nil
 }
 
@@ -172,6 +172,6 @@ func (e *statsdExporter) Health() component.Health {
 // Handler serves /metrics.
 func (e *statsdExporter) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/metrics", exporting.NewGathererHandler(prometheus.Gatherers{e.buildInfo, e.receiver}))
+	mux.Handle("/metrics", exportercore.NewGathererHandler(prometheus.Gatherers{e.buildInfo, e.receiver}))
 	return mux
 }

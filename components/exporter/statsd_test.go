@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // waitForLine scrapes every millisecond until a line has the given prefix.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // writeCertificate writes a self-signed certificate for 127.0.0.1 and its key into one file,

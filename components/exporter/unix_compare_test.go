@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/internal/components/exporting"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/components/exporter/exportercore"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // notInUnix are metrics of node_exporter that prometheus.exporter.unix does not have by default,
@@ -29,7 +29,7 @@ var notInUnix = []string{
 // Additional, newer metrics and labels are allowed.
 func TestUnixMatchesNodeExporter(t *testing.T) {
 	server, address := findProgram(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
-	var a exporting.UnixArguments
+	var a exportercore.UnixArguments
 	a.SetToDefault()
 	flags := a.BuildSettings().Flags
 	// Debian's build excludes more file systems and interfaces than upstream.

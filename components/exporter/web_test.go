@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // writeConfigFile writes text to a file in a new directory, replacing DIR with that directory.

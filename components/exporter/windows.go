@@ -3,8 +3,8 @@ package exporter
 import (
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

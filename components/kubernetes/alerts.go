@@ -8,12 +8,12 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/kube/rulesync"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/rules"
 )
 
 // MimirAlerts returns the component type mimir.alerts.kubernetes.
@@ -80,8 +80,8 @@ func (a *mimirAlerts) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a mimirAlerts) buildBase() rules.Base {
-	return rules.Base{
+func (a mimirAlerts) buildBase() rulesync.Base {
+	return rulesync.Base{
 		Config:    string(a.Global),
 		Templates: a.Templates,
 		Strategy:  a.Matcher.Strategy,
@@ -111,13 +111,13 @@ func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
 		return nil, err
 	}
 
-	return rules.NewAlerts(rules.AlertsConfig{
+	return rulesync.NewAlerts(rulesync.AlertsConfig{
 		API:        api,
 		Objects:    objects.String(),
 		Namespaces: namespaces.String(),
 		Base:       a.buildBase(),
 		Every:      a.Interval,
 		Log:        env.Log,
-		Server:     rules.Alertmanager{URL: strings.TrimRight(a.Address, "/") + "/api/v1/alerts", Client: client},
+		Server:     rulesync.Alertmanager{URL: strings.TrimRight(a.Address, "/") + "/api/v1/alerts", Client: client},
 	}), nil
 }

@@ -3,8 +3,8 @@ package kubernetes
 import (
 	"context"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/runtime/lasting"
+	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -9,15 +9,15 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/config"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/keyindex"
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
+	"github.com/divvy-collector/divvy/base/httpauth"
+	"github.com/divvy-collector/divvy/base/keyindex"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/jobs"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
 // A jobTranslator converts the operator engine's jobs to scrape jobs. Unchanged jobs and settings
@@ -145,7 +145,7 @@ func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 		TypeAndUnitLabels: o.TypeAndUnitLabels,
 		StartTimestamps:   o.StartTimestamps,
 		ExtraMetrics:      c.ExtraScrapeMetricsEnabled(),
-		Limits: walk.Limits{
+		Limits: scrapecache.Limits{
 			BodyBytes:        int64(c.BodySizeLimit),
 			Samples:          c.SampleLimit,
 			Labels:           c.LabelLimit,

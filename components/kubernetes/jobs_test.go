@@ -15,11 +15,11 @@ import (
 	"go.uber.org/goleak"
 	"go.yaml.in/yaml/v2"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/base/httpauth"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -77,7 +77,7 @@ proxy_url: http://proxy:1
 		ValidationScheme: model.LegacyValidation,
 		HonorLabels:      true, TrackTimestamps: true, HonorMetadata: true,
 		TypeAndUnitLabels: true, StartTimestamps: true, ExtraMetrics: true,
-		Limits: walk.Limits{
+		Limits: scrapecache.Limits{
 			BodyBytes: 1 << 20, Samples: 1, Labels: 3, LabelNameLength: 4, LabelValueLength: 5,
 			Buckets: 6, BucketFactor: 1.5,
 		},

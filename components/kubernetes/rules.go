@@ -13,18 +13,18 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/httpauth"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/singleton"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
-	"github.com/divvy-collector/divvy/internal/components/adapter"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/runtime/lasting"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/kube/rulesync"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/rules"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -145,10 +145,10 @@ func (a *ruleArguments) validate() error {
 }
 
 // buildSettings returns the settings for converting objects to rules.
-func (r mimirRules) buildSettings() (rules.Settings, error) {
-	s := rules.Settings{Language: rules.PromQL, Prefix: r.Prefix, Separator: r.Separator, Labels: r.Common.Labels}
+func (r mimirRules) buildSettings() (rulesync.Settings, error) {
+	s := rulesync.Settings{Language: rulesync.PromQL, Prefix: r.Prefix, Separator: r.Separator, Labels: r.Common.Labels}
 	var err error
-	if s.Template, err = rules.ParseTemplate(r.Template); err != nil {
+	if s.Template, err = rulesync.ParseTemplate(r.Template); err != nil {
 		return s, fmt.Errorf("mimir_namespace_template: %w", err)
 	}
 
@@ -163,7 +163,7 @@ func (r mimirRules) buildSettings() (rules.Settings, error) {
 		if err != nil {
 			return s, err
 		}
-		s.Matchers = append(s.Matchers, rules.Matcher{
+		s.Matchers = append(s.Matchers, rulesync.Matcher{
 			Name:      m.Name,
 			Type:      kind,
 			Value:     m.Value,
@@ -174,10 +174,10 @@ func (r mimirRules) buildSettings() (rules.Settings, error) {
 }
 
 // buildSettings returns the settings for converting objects to rules.
-func (r lokiRules) buildSettings() (rules.Settings, error) {
-	s := rules.Settings{Language: rules.LogQL, Prefix: r.Prefix, Separator: r.Separator, Labels: r.Common.Labels}
+func (r lokiRules) buildSettings() (rulesync.Settings, error) {
+	s := rulesync.Settings{Language: rulesync.LogQL, Prefix: r.Prefix, Separator: r.Separator, Labels: r.Common.Labels}
 	var err error
-	if s.Template, err = rules.ParseTemplate(r.Template); err != nil {
+	if s.Template, err = rulesync.ParseTemplate(r.Template); err != nil {
 		return s, fmt.Errorf("loki_namespace_template: %w", err)
 	}
 
@@ -189,7 +189,7 @@ func (r lokiRules) buildSettings() (rules.Settings, error) {
 		if err != nil {
 			return s, err
 		}
-		s.Matchers = append(s.Matchers, rules.Matcher{Name: m.Name, Type: kind, Value: m.Value})
+		s.Matchers = append(s.Matchers, rulesync.Matcher{Name: m.Name, Type: kind, Value: m.Value})
 	}
 	return s, nil
 }
@@ -221,7 +221,7 @@ func (r lokiRules) commonArguments() (ruleArguments, string) {
 
 // rulerArguments are the arguments of a component that writes rules.
 type rulerArguments interface {
-	buildSettings() (rules.Settings, error)
+	buildSettings() (rulesync.Settings, error)
 	commonArguments() (ruleArguments, string)
 }
 
@@ -229,7 +229,7 @@ type rulerArguments interface {
 // at a time.
 type writer interface {
 	Write(ctx context.Context, isOwner func() bool) error
-	Status() rules.Status
+	Status() rulesync.Status
 }
 
 // writerArguments are the arguments of an objectWriter.
@@ -259,13 +259,13 @@ func newRulesWriter(env component.Env, a rulerArguments, signal string) (writer,
 	if env.Stamps != nil {
 		cfg.Added = func() map[string]string { return env.Stamps(signal) }
 	}
-	return rules.New(cfg), nil
+	return rulesync.New(cfg), nil
 }
 
 // An objectWriter runs a writer while this node owns the task.
 type objectWriter[A writerArguments] struct {
 	env   component.Env
-	tasks *once.Tasks
+	tasks *singleton.Tasks
 
 	mu          sync.Mutex
 	writer      writer
@@ -274,12 +274,12 @@ type objectWriter[A writerArguments] struct {
 
 // newObjectWriter builds the component. It sends no requests until Run.
 func newObjectWriter[A writerArguments](env component.Env, a A) (component.Instance[A], error) {
-	w := &objectWriter[A]{env: env, tasks: once.New(env.Once(true))}
+	w := &objectWriter[A]{env: env, tasks: singleton.New(env.Once(true))}
 	if err := w.Update(a); err != nil {
 		return nil, err
 	}
 
-	w.tasks.Set(map[owner.Key]once.Do{owner.StringKey(env.ID): w.runWriter})
+	w.tasks.Set(map[owner.Key]singleton.Do{owner.StringKey(env.ID): w.runWriter})
 	return w, nil
 }
 
@@ -302,7 +302,7 @@ func (w *objectWriter[A]) Update(a A) error {
 
 // runWriter runs the current writer while this node owns the task, and switches to the new one
 // after an Update.
-func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte {
+func (w *objectWriter[A]) runWriter(ctx context.Context, turn *singleton.Turn) []byte {
 	for ctx.Err() == nil {
 		w.mu.Lock()
 		writeCtx, cancel := context.WithCancel(ctx)
@@ -319,40 +319,40 @@ func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte
 	return nil
 }
 
-func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error) {
+func buildRulesConfig(env component.Env, a rulerArguments) (rulesync.Config, error) {
 	common, path := a.commonArguments()
 	settings, err := a.buildSettings()
 	if err != nil {
-		return rules.Config{}, err
+		return rulesync.Config{}, err
 	}
 
 	api, err := kube.Config{File: findKubeconfig()}.REST()
 	if err != nil {
-		return rules.Config{}, err
+		return rulesync.Config{}, err
 	}
 
 	client, err := httpauth.NewPollingClient(common.HTTP.Prometheus(), env.ID)
 	if err != nil {
-		return rules.Config{}, fmt.Errorf("set up HTTP client: %w", err)
+		return rulesync.Config{}, fmt.Errorf("set up HTTP client: %w", err)
 	}
 
 	objects, err := common.Rules.Labels()
 	if err != nil {
-		return rules.Config{}, err
+		return rulesync.Config{}, err
 	}
 	namespaces, err := common.Namespaces.Labels()
 	if err != nil {
-		return rules.Config{}, err
+		return rulesync.Config{}, err
 	}
 
-	return rules.Config{
+	return rulesync.Config{
 		API:        api,
 		Objects:    objects.String(),
 		Namespaces: namespaces.String(),
 		Settings:   settings,
 		Every:      common.Interval,
 		Log:        env.Log,
-		Ruler: rules.Ruler{
+		Ruler: rulesync.Ruler{
 			URL:    strings.TrimRight(common.Address, "/") + path,
 			Tenant: common.Tenant,
 			Client: client,
@@ -396,7 +396,7 @@ func (w *objectWriter[A]) itemName() string {
 	return a.itemName()
 }
 
-func (w *objectWriter[A]) status() (status rules.Status, isOwner bool, ownerName string) {
+func (w *objectWriter[A]) status() (status rulesync.Status, isOwner bool, ownerName string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 

@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/reachability"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -60,7 +60,7 @@ func (s *operatorScraper) Costs() []status.Cost {
 func (s *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return s.pools.Scrapes(key) }
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
-func (s *operatorScraper) NewProbe(key owner.Key) *probe.Target { return s.pools.NewProbe(key) }
+func (s *operatorScraper) NewProbe(key owner.Key) *reachability.Target { return s.pools.NewProbe(key) }
 
 // ReadSeries fetches a target for divvy fleet why.
 func (s *operatorScraper) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // withoutTenant returns the metric rules of an object, followed by a rule that removes the tenant's

@@ -1,13 +1,13 @@
 package kubernetes
 
 import (
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
-var _ fingerprint.Source = (*operatorScraper)(nil)
+var _ duplicates.Source = (*operatorScraper)(nil)
 
-// ListUnshared implements fingerprint.Source.
-func (s *operatorScraper) ListUnshared() []fingerprint.Target {
+// ListUnshared implements duplicates.Source.
+func (s *operatorScraper) ListUnshared() []duplicates.Target {
 	if s.isClustered() {
 		return nil
 	}

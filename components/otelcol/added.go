@@ -6,7 +6,7 @@ import (
 	"go.opentelemetry.io/collector/processor"
 	"go.opentelemetry.io/collector/receiver"
 
-	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -34,7 +34,7 @@ func Processor(name string, newFactory func() processor.Factory) kinds.Kind {
 // divvy's queue on disk replaces the exporter's queue and retries. Data leaves that queue when the
 // exporter returns no error, or a permanent one. It starts for each signal with the first data.
 func Exporter(name string, newFactory func() exporter.Factory) kinds.Kind {
-	onDemand := func() component.Factory { return lifecycle.OnDemandFactory{Factory: newFactory()} }
+	onDemand := func() component.Factory { return runner.OnDemandFactory{Factory: newFactory()} }
 	k := &kind{name: "otelcol.exporter." + name, factory: onDemand, isAdded: true, hasQueue: true}
 
 	described := k.toComponentKind()

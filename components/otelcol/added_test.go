@@ -20,8 +20,8 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 func TestAddedComponentsPassData(t *testing.T) {

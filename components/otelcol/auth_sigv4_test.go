@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.uber.org/zap"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 func TestSigV4SignsWithEachKindOfCredentials(t *testing.T) {

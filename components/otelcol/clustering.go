@@ -5,8 +5,8 @@ import (
 	"context"
 	"reflect"
 
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/singleton"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -20,29 +20,29 @@ func isClustered(args any) bool {
 	return block != nil && block.Enabled
 }
 
-// A singleton is an instance that runs on only one node if its clustering block is enabled. A new
+// A singleInstance is an instance that runs on only one node if its clustering block is enabled. A new
 // owner starts without any state of the previous one.
-type singleton struct {
+type singleInstance struct {
 	instance *instance
 	env      kinds.Env
 	key      owner.Key
-	tasks    *once.Tasks
+	tasks    *singleton.Tasks
 }
 
-func newSingleton(env kinds.Env, i *instance, args any) *singleton {
+func newSingleton(env kinds.Env, i *instance, args any) *singleInstance {
 	env.Self = cmp.Or(env.Self, "local") // a node without a name owns no task
 
-	s := &singleton{
+	s := &singleInstance{
 		instance: i,
 		env:      env,
 		key:      owner.StringKey(env.ID),
-		tasks:    once.New(env.Once(isClustered(args))),
+		tasks:    singleton.New(env.Once(isClustered(args))),
 	}
-	s.tasks.Set(map[owner.Key]once.Do{s.key: s.runInstance})
+	s.tasks.Set(map[owner.Key]singleton.Do{s.key: s.runInstance})
 	return s
 }
 
-func (s *singleton) runInstance(ctx context.Context, _ *once.Turn) []byte {
+func (s *singleInstance) runInstance(ctx context.Context, _ *singleton.Turn) []byte {
 	if err := s.instance.Run(ctx); err != nil {
 		s.instance.Fail(err)
 		<-ctx.Done()
@@ -51,13 +51,13 @@ func (s *singleton) runInstance(ctx context.Context, _ *once.Turn) []byte {
 }
 
 // Run runs the instance whenever this node owns it, until ctx is done.
-func (s *singleton) Run(ctx context.Context) error {
+func (s *singleInstance) Run(ctx context.Context) error {
 	s.tasks.Run(ctx)
 	return nil
 }
 
 // Update applies new arguments, which may turn clustering on or off.
-func (s *singleton) Update(args any) error {
+func (s *singleInstance) Update(args any) error {
 	if err := s.instance.Update(args); err != nil {
 		return err
 	}
@@ -68,12 +68,12 @@ func (s *singleton) Update(args any) error {
 }
 
 // ReceiveMessage receives a peer's message about a change of the owner.
-func (s *singleton) ReceiveMessage(from string, message []byte) {
+func (s *singleInstance) ReceiveMessage(from string, message []byte) {
 	s.tasks.ReceiveMessage(from, message)
 }
 
 // Health returns the health of the instance, or names the node that runs it.
-func (s *singleton) Health() kinds.Health {
+func (s *singleInstance) Health() kinds.Health {
 	h := s.instance.Health()
 	if node := s.tasks.Owner(s.key); node != s.env.Self && node != "" {
 		h.State = kinds.Healthy

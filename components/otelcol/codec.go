@@ -8,8 +8,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/otlpjson"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/telemetry/otlpjson"
 )
 
 // Codec lets divvy try and divvy fleet plan use c without importing this package.

@@ -18,7 +18,7 @@ import (
 	"go.opentelemetry.io/collector/confmap"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/divvy-collector/divvy/convert"
+	"github.com/divvy-collector/divvy/pipeline/convert"
 )
 
 // A converted component gets the configuration that its factory reads from the original settings.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/logs/kafka"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/otel/backlog"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 // Alloy's defaults for the block batch of a sending_queue.
@@ -46,13 +46,13 @@ func completeBatch(exporter values) {
 }
 
 // readBatching returns the settings in the completed block batch of an exporter.
-func readBatching(exporter values) backlog.Batching {
+func readBatching(exporter values) store.Batching {
 	batch := findBatch(exporter)
 	timeout, _ := batch["flush_timeout"].(time.Duration)
 	minSize, _ := batch["min_size"].(int64)
 	maxSize, _ := batch["max_size"].(int64)
 
-	return backlog.Batching{
+	return store.Batching{
 		Timeout: timeout,
 		MinSize: int(minSize),
 		MaxSize: int(max(maxSize, 0)), // upstream does not validate a queue that is not enabled

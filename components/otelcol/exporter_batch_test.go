@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/otel/backlog"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 func TestBatchHasAlloysDefaults(t *testing.T) {
@@ -18,7 +18,7 @@ func TestBatchHasAlloysDefaults(t *testing.T) {
 		exporter := values{"sending_queue": values{"batch": batch}}
 		completeBatch(exporter)
 
-		want := backlog.Batching{Timeout: 200 * time.Millisecond, MinSize: minSize, MaxSize: maxSize}
+		want := store.Batching{Timeout: 200 * time.Millisecond, MinSize: minSize, MaxSize: maxSize}
 		if got := readBatching(exporter); got != want {
 			t.Errorf("got %+v; want %+v", got, want)
 		}

@@ -18,13 +18,13 @@ import (
 	"go.opentelemetry.io/collector/exporter/exporterhelper"
 	"go.opentelemetry.io/collector/exporter/otlpexporter"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/components/delivery"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/components/adapter/delivery"
 	"github.com/divvy-collector/divvy/otel"
-	"github.com/divvy-collector/divvy/otel/balance"
-	"github.com/divvy-collector/divvy/otel/export"
-	"github.com/divvy-collector/divvy/otel/members"
+	"github.com/divvy-collector/divvy/otel/loadbalance"
+	"github.com/divvy-collector/divvy/otel/loadbalance/members"
+	"github.com/divvy-collector/divvy/otel/otlpclient"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -45,22 +45,22 @@ type balancerConfig struct {
 }
 
 // routingKeys are the valid values of routing_key.
-var routingKeys = []balance.Routing{
-	balance.ByTrace,
-	balance.ByService,
-	balance.ByAttributes,
-	balance.ByResource,
-	balance.ByMetric,
-	balance.ByStream,
+var routingKeys = []loadbalance.Routing{
+	loadbalance.ByTrace,
+	loadbalance.ByService,
+	loadbalance.ByAttributes,
+	loadbalance.ByResource,
+	loadbalance.ByMetric,
+	loadbalance.ByStream,
 }
 
 // Validate checks the routing settings and the resolver.
 func (b *balancerConfig) Validate() error {
 	var errs []error
-	if !slices.Contains(routingKeys, balance.Routing(b.Routing)) {
+	if !slices.Contains(routingKeys, loadbalance.Routing(b.Routing)) {
 		errs = append(errs, fmt.Errorf("'routing_key' %q is not known; use one of %q", b.Routing, routingKeys))
 	}
-	if (b.Routing == string(balance.ByAttributes)) != (len(b.Attributes) > 0) {
+	if (b.Routing == string(loadbalance.ByAttributes)) != (len(b.Attributes) > 0) {
 		errs = append(errs, errors.New(`'routing_attributes' must be used together with routing_key = "attributes"`))
 	}
 
@@ -101,7 +101,7 @@ func (b *balancerConfig) Validate() error {
 // newBalancerConfig returns the documented defaults.
 func newBalancerConfig() component.Config {
 	b := &balancerConfig{
-		Routing: string(balance.ByTrace),
+		Routing: string(loadbalance.ByTrace),
 		Queue:   configoptional.Default(exporterhelper.NewDefaultQueueConfig()),
 	}
 	b.Retry = configretry.NewDefaultBackOffConfig()
@@ -139,20 +139,20 @@ type balancer struct {
 	delivery.Component
 	kind    *kind
 	env     kinds.Env
-	engine  *balance.Balancer
+	engine  *loadbalance.Balancer
 	finder  *cell.Cell[memberFinder]
-	members *cell.Cell[balance.Members]
+	members *cell.Cell[loadbalance.Members]
 	last    values
 
 	sendsToCluster atomic.Bool
 }
 
 func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error) {
-	b := &balancer{kind: k, env: env, finder: cell.New[memberFinder](nil), members: cell.New(balance.Members{})}
-	b.engine = balance.New(balance.Config{
+	b := &balancer{kind: k, env: env, finder: cell.New[memberFinder](nil), members: cell.New(loadbalance.Members{})}
+	b.engine = loadbalance.New(loadbalance.Config{
 		Name:     env.ID,
 		Dir:      env.Dir,
-		Factory:  export.GRPC,
+		Factory:  otlpclient.GRPC,
 		Members:  b.members,
 		Log:      env.Log,
 		Registry: env.Registry,
@@ -160,7 +160,7 @@ func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error)
 		Live:     env.Live,
 		Flow:     env.Flow,
 		Cluster:  delivery.NewCluster(env),
-	}, balance.Settings{})
+	}, loadbalance.Settings{})
 
 	b.Component = delivery.Component{Engine: b.engine, ID: env.ID, Items: "items"}
 	if err := b.Update(args); err != nil {
@@ -188,21 +188,21 @@ func (b *balancer) Update(args any) error {
 		memberValues["sending_queue"] = values{"enabled": false}
 		memberValues["retry_on_failure"] = values{"enabled": false}
 		if c.Resolver.Cluster.HasValue() {
-			headers := values{balance.RoutingHeader: c.Routing}
+			headers := values{loadbalance.RoutingHeader: c.Routing}
 			configured, _ := otlp["headers"].(values)
 			maps.Copy(headers, configured)
 			memberValues["headers"] = headers
 		}
 
-		cfg, err := (&kind{factory: export.GRPC}).decodeConfig(memberValues)
+		cfg, err := (&kind{factory: otlpclient.GRPC}).decodeConfig(memberValues)
 		if err != nil {
 			b.env.Log.Error("cannot send to a member", "address", address, "err", err)
 		}
 		return otel.Blueprint{Config: cfg, Extensions: extensions}
 	}
 
-	b.engine.Configure(balance.Settings{
-		Keys:     balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes},
+	b.engine.Configure(loadbalance.Settings{
+		Keys:     loadbalance.Keys{Routing: loadbalance.Routing(c.Routing), Attributes: c.Attributes},
 		Store:    buildBalancerStoreSettings(m, otlp, extensions),
 		Exporter: exporter,
 	})

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // With the same configuration on all nodes, the spans of a trace are routed to one node, wherever

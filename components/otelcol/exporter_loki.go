@@ -10,15 +10,15 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/plog"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/internal/otel/admission"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 	"github.com/divvy-collector/divvy/logs/otlp"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/memorylimit"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -76,8 +76,8 @@ func (l *lokiExporter) Update(a lokiArguments) error {
 // Run accepts logs until ctx is done.
 func (l *lokiExporter) Run(ctx context.Context) error {
 	l.gate.Open(otel.Input{Logs: func(ctx context.Context, d plog.Logs) error {
-		estimate := func() int { return admission.EstimateLines(d) }
-		return admission.Expand(l.env.Memory, estimate, func() error { return l.consumeLogs(ctx, d) })
+		estimate := func() int { return memorylimit.EstimateLines(d) }
+		return memorylimit.Expand(l.env.Memory, estimate, func() error { return l.consumeLogs(ctx, d) })
 	}})
 
 	<-ctx.Done()

@@ -6,16 +6,16 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/internal/otel/admission"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/memorylimit"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // consumeMetrics returns once the samples of d are committed.
 func (p *prometheusExporter) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
-	estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
-	return admission.Expand(p.env.Memory, estimate, func() error {
+	estimate := func() int { return memorylimit.EstimateSamples(d, p.loadSettings().ResourceLabels) }
+	return memorylimit.Expand(p.env.Memory, estimate, func() error {
 		p.warnAboutCollisions(d)
 		if !otlp.HasDeltas(d) {
 			return p.writeMetrics(ctx, d)
@@ -53,10 +53,10 @@ func (p *prometheusExporter) appendCached(ctx context.Context, r wire.Request) (
 	defer conversion.Release()
 
 	estimate := func() int {
-		return admission.EstimateSamples(conversion.Rest, settings.ResourceLabels) +
-			admission.EstimateLabelled(conversion.MeasureKnown())
+		return memorylimit.EstimateSamples(conversion.Rest, settings.ResourceLabels) +
+			memorylimit.EstimateLabelled(conversion.MeasureKnown())
 	}
-	err = admission.Expand(p.env.Memory, estimate, func() (err error) {
+	err = memorylimit.Expand(p.env.Memory, estimate, func() (err error) {
 		if request := conversion.Finish(ctx); request != nil {
 			p.warnAboutCollisions(conversion.Rest)
 			commit, err = p.receiver.Append(request)

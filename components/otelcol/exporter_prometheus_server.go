@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/otel/otelexporter"
+	"github.com/divvy-collector/divvy/otel/exporters"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -15,7 +15,7 @@ const prometheusServerName = "otelcol.exporter.prometheus_server"
 func describePrometheusServer() *kind {
 	return &kind{
 		name:    prometheusServerName,
-		factory: adaptFactory(otelexporter.PrometheusServer),
+		factory: adaptFactory(exporters.PrometheusServer),
 		adjust:  adjustPrometheusServer,
 		check:   checkPrometheusServer,
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/grafana/alloy/syntax/parser"
 	"github.com/grafana/alloy/syntax/vm"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 // pageClient uses a new connection for each request, so that it notices a closed port.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // sendSyslog starts an exporter for a port on loopback, and gives it one request with the messages.

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/listener"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/divvy-collector/divvy/internal/otel/instrument"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/otel/instrument"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/base/protofield"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/base/protofield"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 const forwardingConfig = `

@@ -21,12 +21,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // fuzzMarker is the text of a valid message that follows an input. Its arrival shows that the

@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
 	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // A fuzzedFormat is one way to send an input to a receiver, with a valid input.

@@ -1,12 +1,12 @@
 package otelcol
 
 import (
-	"github.com/divvy-collector/divvy/internal/otel/otelserver"
-	"github.com/divvy-collector/divvy/otel/export"
+	"github.com/divvy-collector/divvy/otel/otlpclient"
+	"github.com/divvy-collector/divvy/otel/servers"
 )
 
 // The tests run with the compressors that cmd/divvy registers.
 func init() {
-	otelserver.LimitZstdWindow()
-	export.RegisterGzip()
+	servers.LimitZstdWindow()
+	otlpclient.RegisterGzip()
 }

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/components/delivery"
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/components/adapter/delivery"
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )

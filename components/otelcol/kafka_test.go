@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 // receiveFor returns an OTLP receiver that sends the signals to a component.

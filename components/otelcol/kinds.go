@@ -29,20 +29,20 @@ import (
 	"go.opentelemetry.io/collector/exporter/debugexporter"
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
-	"github.com/divvy-collector/divvy/internal/otel/admission"
-	"github.com/divvy-collector/divvy/internal/otel/otelexporter"
-	"github.com/divvy-collector/divvy/internal/otel/otelreceiver"
-	"github.com/divvy-collector/divvy/internal/otel/statements"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/batch"
-	"github.com/divvy-collector/divvy/otel/detect"
-	"github.com/divvy-collector/divvy/otel/export"
+	"github.com/divvy-collector/divvy/otel/exporters"
 	"github.com/divvy-collector/divvy/otel/hostinfo"
+	"github.com/divvy-collector/divvy/otel/memorylimit"
+	"github.com/divvy-collector/divvy/otel/otlpclient"
+	"github.com/divvy-collector/divvy/otel/receivers"
+	"github.com/divvy-collector/divvy/otel/resourcedetection"
 	"github.com/divvy-collector/divvy/otel/spanlogs"
 	"github.com/divvy-collector/divvy/otel/spanmetrics"
+	"github.com/divvy-collector/divvy/otel/statements"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -63,7 +63,7 @@ type kind struct {
 	traits         trait.Set           // in addition to those that declareRole derives
 	needsNetwork   bool                // a processor that queries other services
 	isAdded        bool                // comes from a user's program, so its side effects and the meaning of its settings are unknown
-	isSingleton    bool                // has a clustering block: see singleton
+	isSingleton    bool                // has a clustering block: see singleInstance
 
 	delegatesDeltas bool // has a deltaBypass
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
@@ -85,28 +85,28 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory)},
 		{
 			name:    "otelcol.connector.servicegraph",
-			factory: adaptFactory(admission.ServiceGraph),
+			factory: adaptFactory(memorylimit.ServiceGraph),
 			adjust:  keepServiceGraphDefaults,
 		},
 		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
-		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(openedFiles) }},
+		{name: "otelcol.exporter.file", factory: func() component.Factory { return exporters.File(openedFiles) }},
 		{
 			name:     "otelcol.exporter.kafka",
-			factory:  otelexporter.Kafka,
+			factory:  exporters.Kafka,
 			hasQueue: true,
 			compiles: true,
 			adjust:   adjustKafkaExporter,
 			check:    checkKafkaSignals,
 		},
 		{name: "otelcol.exporter.loadbalancing", factory: adaptFactory(newBalancerFactory), isBalancer: true},
-		{name: "otelcol.exporter.nop", factory: otelexporter.Nop},
-		{name: "otelcol.exporter.otlp", factory: export.GRPC, hasQueue: true},
-		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, hasQueue: true},
+		{name: "otelcol.exporter.nop", factory: exporters.Nop},
+		{name: "otelcol.exporter.otlp", factory: otlpclient.GRPC, hasQueue: true},
+		{name: "otelcol.exporter.otlphttp", factory: otlpclient.HTTP, hasQueue: true},
 		describePrometheusServer(),
-		{name: "otelcol.exporter.syslog", factory: otelexporter.Syslog, hasQueue: true, check: checkSyslogEndpoint},
-		{name: "otelcol.exporter.zipkin", factory: otelexporter.Zipkin, hasQueue: true},
+		{name: "otelcol.exporter.syslog", factory: exporters.Syslog, hasQueue: true, check: checkSyslogEndpoint},
+		{name: "otelcol.exporter.zipkin", factory: exporters.Zipkin, hasQueue: true},
 		{name: "otelcol.processor.attributes", factory: adaptFactory(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta, compiles: true},
@@ -118,7 +118,7 @@ func listCollectorKinds() []*kind {
 			compiles: true,
 			traits:   trait.HasStatements,
 		},
-		{name: "otelcol.processor.groupbyattrs", factory: adaptFactory(admission.GroupByAttributes)},
+		{name: "otelcol.processor.groupbyattrs", factory: adaptFactory(memorylimit.GroupByAttributes)},
 		{name: "otelcol.processor.interval", factory: newInterval},
 		{name: "otelcol.processor.memory_limiter", factory: adaptFactory(memorylimiterprocessor.NewFactory)},
 		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime},
@@ -154,7 +154,7 @@ func listReceiverKinds() []*kind {
 	return []*kind{
 		{
 			name:     "otelcol.receiver.filelog",
-			factory:  adaptFactory(otelreceiver.FileLog),
+			factory:  adaptFactory(receivers.FileLog),
 			traits:   trait.OnlyReads,
 			compiles: true,
 			isClient: true,
@@ -162,49 +162,49 @@ func listReceiverKinds() []*kind {
 		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(otel.FluentForward)},
 		{
 			name:           "otelcol.receiver.hostmetrics",
-			factory:        adaptFactory(otelreceiver.HostMetrics),
+			factory:        adaptFactory(receivers.HostMetrics),
 			describeConfig: describeHostMetrics,
 			adjust:         keepCPUDefaults,
 			traits:         trait.OnlyReads,
 			compiles:       true,
 			isClient:       true,
 		},
-		{name: "otelcol.receiver.jaeger", factory: adaptFactory(otelreceiver.Jaeger)},
+		{name: "otelcol.receiver.jaeger", factory: adaptFactory(receivers.Jaeger)},
 		{
 			name:     "otelcol.receiver.journald",
-			factory:  adaptFactory(otelreceiver.Journald),
+			factory:  adaptFactory(receivers.Journald),
 			traits:   trait.OnlyReads,
 			compiles: true,
 			isClient: true,
 		},
 		{
 			name:        "otelcol.receiver.k8s_cluster",
-			factory:     adaptFactory(otelreceiver.KubernetesCluster),
+			factory:     adaptFactory(receivers.KubernetesCluster),
 			traits:      trait.OnlyReads,
 			isClient:    true,
 			isSingleton: true,
 		},
 		{
 			name:        "otelcol.receiver.k8sobjects",
-			factory:     adaptFactory(otelreceiver.KubernetesObjects),
+			factory:     adaptFactory(receivers.KubernetesObjects),
 			check:       checkObjects,
 			traits:      trait.OnlyReads,
 			isClient:    true,
 			isSingleton: true,
 		},
-		{name: "otelcol.receiver.kafka", factory: adaptFactory(otelreceiver.Kafka), compiles: true, isClient: true},
+		{name: "otelcol.receiver.kafka", factory: adaptFactory(receivers.Kafka), compiles: true, isClient: true},
 		{
 			name:     "otelcol.receiver.kubeletstats",
-			factory:  adaptFactory(otelreceiver.KubeletStats),
+			factory:  adaptFactory(receivers.KubeletStats),
 			adjust:   removeVolumeAttributes,
 			check:    checkKubeletStats,
 			traits:   trait.OnlyReads,
 			isClient: true,
 		},
 		{name: "otelcol.receiver.otlp", factory: adaptFactory(otel.OTLP)},
-		{name: "otelcol.receiver.syslog", factory: adaptFactory(otelreceiver.Syslog), compiles: true},
-		{name: "otelcol.receiver.tcplog", factory: adaptFactory(otelreceiver.TCPLog), compiles: true},
-		{name: "otelcol.receiver.zipkin", factory: adaptFactory(otelreceiver.Zipkin)},
+		{name: "otelcol.receiver.syslog", factory: adaptFactory(receivers.Syslog), compiles: true},
+		{name: "otelcol.receiver.tcplog", factory: adaptFactory(receivers.TCPLog), compiles: true},
+		{name: "otelcol.receiver.zipkin", factory: adaptFactory(receivers.Zipkin)},
 	}
 }
 
@@ -215,7 +215,7 @@ func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 
 // newDetectionFactory returns the factory of the resourcedetection processor for this machine.
 func newDetectionFactory() component.Factory {
-	return detect.NewFactory(detect.Machine{
+	return resourcedetection.NewFactory(resourcedetection.Machine{
 		Getenv:            os.Getenv,
 		Kubernetes:        loadAPIConfig,
 		KubeconfigContext: loadKubeconfigContext,

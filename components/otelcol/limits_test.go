@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 

@@ -14,13 +14,13 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
-	"github.com/divvy-collector/divvy/kube/attributes"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/k8sattributes"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -39,10 +39,10 @@ type podAttributes struct {
 	outlet  otel.Outlet
 	desired *cell.Cell[podArguments]
 
-	table  atomic.Pointer[attributes.Table]  // nil in passthrough mode
-	finder atomic.Pointer[attributes.Finder] // for the latest arguments
-	failed kinds.Condition                   // why the finder is not running
-	demand *podDemand                        // nil: pods are watched from the start
+	table  atomic.Pointer[k8sattributes.Table]  // nil in passthrough mode
+	finder atomic.Pointer[k8sattributes.Finder] // for the latest arguments
+	failed kinds.Condition                      // why the finder is not running
+	demand *podDemand                           // nil: pods are watched from the start
 }
 
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
@@ -87,7 +87,7 @@ func (p *podAttributes) Run(ctx context.Context) error {
 			p.table.Store(nil)
 			p.finder.Store(nil)
 		} else {
-			f := &attributes.Finder{Table: attributes.NewTable(a.buildTableConfig())}
+			f := &k8sattributes.Finder{Table: k8sattributes.NewTable(a.buildTableConfig())}
 			p.finder.Store(f)
 			wg.Go(func() { p.watchPods(runCtx, f, a) })
 			p.waitForSync(runCtx, f, a)
@@ -108,7 +108,7 @@ func (p *podAttributes) Run(ctx context.Context) error {
 }
 
 // watchPods keeps a table up to date until ctx is done.
-func (p *podAttributes) watchPods(ctx context.Context, f *attributes.Finder, a podArguments) {
+func (p *podAttributes) watchPods(ctx context.Context, f *k8sattributes.Finder, a podArguments) {
 	pods, err := a.buildPodQuery()
 	if err == nil {
 		p.failed.Set(kinds.Healthy, "")
@@ -124,7 +124,7 @@ const relistTimeout = 10 * time.Second
 
 // waitForSync waits until all pods are listed or a timeout expires. It waits only if
 // the previous table can be used in the meantime, wait_for_metadata is set, or data has started the watch.
-func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a podArguments) {
+func (p *podAttributes) waitForSync(ctx context.Context, f *k8sattributes.Finder, a podArguments) {
 	var wait time.Duration
 	switch {
 	case p.table.Load() != nil:
@@ -167,7 +167,7 @@ func (p *podAttributes) annotateResource(ctx context.Context, resource pcommon.R
 	if t := p.table.Load(); t != nil {
 		t.Annotate(resource.Attributes(), sender)
 	} else if sender.IsValid() {
-		attributes.NoteSender(resource.Attributes(), sender)
+		k8sattributes.NoteSender(resource.Attributes(), sender)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/divvy-collector/divvy/kube"
-	"github.com/divvy-collector/divvy/kube/attributes"
+	"github.com/divvy-collector/divvy/otel/k8sattributes"
 )
 
 // podArguments are the arguments of otelcol.processor.k8sattributes.
@@ -120,8 +120,8 @@ func (a *podArguments) Validate() error {
 	}
 
 	for _, name := range a.Extract.Metadata {
-		if !slices.Contains(attributes.Names(), name) {
-			fail("metadata %q is not known; use some of %s", name, strings.Join(attributes.Names(), ", "))
+		if !slices.Contains(k8sattributes.Names(), name) {
+			fail("metadata %q is not known; use some of %s", name, strings.Join(k8sattributes.Names(), ", "))
 		}
 	}
 	for _, n := range slices.Concat(a.Extract.Labels, a.Extract.Annotations) {
@@ -179,19 +179,19 @@ func (a podArguments) equalsIgnoringOutput(b podArguments) bool {
 }
 
 // buildTableConfig returns the configuration of the pod table. The arguments must be valid.
-func (a podArguments) buildTableConfig() attributes.Wanted {
-	w := attributes.Wanted{
+func (a podArguments) buildTableConfig() k8sattributes.Wanted {
+	w := k8sattributes.Wanted{
 		Metadata:            a.Extract.Metadata,
 		OTel:                a.Extract.OTel,
 		DeploymentFromOwner: !a.Extract.FromReplica,
 		Grace:               a.Grace,
 	}
 	if w.Metadata == nil {
-		w.Metadata = attributes.DefaultNames()
+		w.Metadata = k8sattributes.DefaultNames()
 	}
 
 	for i, n := range slices.Concat(a.Extract.Labels, a.Extract.Annotations) {
-		note := attributes.Note{From: n.From, Annotation: i >= len(a.Extract.Labels), Key: n.Key, Name: n.Name}
+		note := k8sattributes.Note{From: n.From, Annotation: i >= len(a.Extract.Labels), Key: n.Key, Name: n.Name}
 		if n.Pattern != "" {
 			note.Pattern = regexp.MustCompile("^(?:" + n.Pattern + ")$")
 		}
@@ -199,9 +199,9 @@ func (a podArguments) buildTableConfig() attributes.Wanted {
 	}
 
 	for _, r := range a.Rules {
-		var rule attributes.Rule
+		var rule k8sattributes.Rule
 		for _, s := range r.Sources {
-			rule = append(rule, attributes.Source{Connection: s.From == "connection", Name: s.Name})
+			rule = append(rule, k8sattributes.Source{Connection: s.From == "connection", Name: s.Name})
 		}
 		w.Rules = append(w.Rules, rule)
 	}
@@ -232,9 +232,9 @@ func formatSelector(list []filterBlock) string {
 }
 
 // buildPodQuery returns the API server and the filters for watching pods.
-func (a podArguments) buildPodQuery() (attributes.Pods, error) {
+func (a podArguments) buildPodQuery() (k8sattributes.Pods, error) {
 	api, err := loadAPIConfig(a.Auth)
-	return attributes.Pods{
+	return k8sattributes.Pods{
 		API:       api,
 		Namespace: a.Filter.Namespace,
 		Node:      a.Filter.Node,

@@ -8,9 +8,9 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 // A resourceSink receives the attributes of the resources at the end of a pipeline.

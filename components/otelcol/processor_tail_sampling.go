@@ -9,10 +9,10 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/otel/admission"
-	"github.com/divvy-collector/divvy/internal/otel/tailsampling"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/memorylimit"
+	"github.com/divvy-collector/divvy/otel/tailsampling"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -42,7 +42,7 @@ func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 // addJournal puts a journal before the runner of the instance.
 func (s *tailSampler) addJournal(env kinds.Env) {
 	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Gate())
-	s.journal.Limiter = admission.NewTraces(env.Memory)
+	s.journal.Limiter = memorylimit.NewTraces(env.Memory)
 	s.journal.Tracker = s.state
 	s.updateRetention()
 

@@ -15,9 +15,9 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/plog"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 func writeTestFile(t *testing.T, name string, content []byte) {

@@ -3,12 +3,12 @@ package otelcol
 import (
 	"context"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 func TestRemovedSettingsAreRewritten(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"go.opentelemetry.io/collector/config/configoptional"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube"
-	"github.com/divvy-collector/divvy/otel/balance"
-	"github.com/divvy-collector/divvy/otel/members"
+	"github.com/divvy-collector/divvy/otel/loadbalance"
+	"github.com/divvy-collector/divvy/otel/loadbalance/members"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -73,7 +73,7 @@ type clusterResolver struct {
 }
 
 // A memberFinder keeps the members up to date until ctx is done.
-type memberFinder func(ctx context.Context, to *cell.Cell[balance.Members])
+type memberFinder func(ctx context.Context, to *cell.Cell[loadbalance.Members])
 
 func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 	switch {
@@ -101,8 +101,8 @@ func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 
 // newAddressFinder returns a memberFinder that names each member by the address that f reports.
 func newAddressFinder(f members.Finder) memberFinder {
-	return func(ctx context.Context, to *cell.Cell[balance.Members]) {
-		var last balance.Members
+	return func(ctx context.Context, to *cell.Cell[loadbalance.Members]) {
+		var last loadbalance.Members
 		f.Run(ctx, func(addresses []string, err error) {
 			last.Err = err
 			if err == nil {
@@ -130,10 +130,10 @@ func newClusterFinder(env kinds.Env, port string) memberFinder {
 		return ""
 	}
 
-	return func(ctx context.Context, to *cell.Cell[balance.Members]) {
+	return func(ctx context.Context, to *cell.Cell[loadbalance.Members]) {
 		for ctx.Err() == nil {
 			view, changed := env.View.Get()
-			to.Set(balance.Members{View: view, Address: address})
+			to.Set(loadbalance.Members{View: view, Address: address})
 
 			select {
 			case <-changed:

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 const rotationConfig = `

@@ -21,15 +21,15 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // waitTimeout bounds each wait. A passing test never reaches it.

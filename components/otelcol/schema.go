@@ -17,7 +17,7 @@ import (
 	"go.opentelemetry.io/collector/config/configopaque"
 	"go.opentelemetry.io/collector/config/configstorage"
 
-	"github.com/divvy-collector/divvy/otel/detect"
+	"github.com/divvy-collector/divvy/otel/resourcedetection"
 )
 
 // A schema describes the arguments for one struct of an upstream configuration. It holds a type
@@ -182,8 +182,8 @@ func (b *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 		f.name = "auth"
 		f.convert = toAuthConfig
 		b.appendField(f, reflect.TypeFor[*Handler](), "attr,optional")
-	case t == reflect.TypeFor[detect.Switches]():
-		b.addBlock(f, structOf(detect.Attributes(strings.TrimSuffix(b.path, ".")), t.Elem()), false, false)
+	case t == reflect.TypeFor[resourcedetection.Switches]():
+		b.addBlock(f, structOf(resourcedetection.Attributes(strings.TrimSuffix(b.path, ".")), t.Elem()), false, false)
 	case repeated || isBlock(t):
 		b.addBlock(f, t, optional, repeated)
 	default:

@@ -3,7 +3,7 @@ package otelcol
 import (
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/otel/statements"
+	"github.com/divvy-collector/divvy/otel/statements"
 )
 
 // ottlKeys are the keys of the upstream lists of statements and conditions.

@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	library "go.opentelemetry.io/collector/extension"
 
-	"github.com/divvy-collector/divvy/internal/base/alloyid"
+	"github.com/divvy-collector/divvy/telemetry/alloyid"
 )
 
 // newFileStorageFactory returns the upstream factory with Alloy's defaults. The directories are

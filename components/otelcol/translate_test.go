@@ -7,7 +7,7 @@ import (
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/zipkinexporter"
 
-	"github.com/divvy-collector/divvy/internal/otel/otelexporter"
+	"github.com/divvy-collector/divvy/otel/exporters"
 )
 
 // The update of an embedded type can give a configuration a decoder that skips its other fields.
@@ -27,7 +27,7 @@ func TestUpstreamDecodersReadEveryField(t *testing.T) {
 }
 
 func TestZipkinExporterGetsItsOwnArgumentsAndThoseOfItsClient(t *testing.T) {
-	k := kind{factory: otelexporter.Zipkin}
+	k := kind{factory: exporters.Zipkin}
 	decoded, err := k.unmarshalConfig(values{"format": "proto", "endpoint": "http://a", "headers": values{"Token": "b"}})
 	if err != nil {
 		t.Fatal(err)

@@ -17,9 +17,9 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -104,7 +104,7 @@ func (c *testComponent) gatherMetrics(t *testing.T) string {
 // A profile passes through pyroscope.receive_http, pyroscope.relabel and pyroscope.write to the
 // server, and each component counts it.
 func TestProfilesPassFromEndToEnd(t *testing.T) {
-	server := profileserver.New()
+	server := pyroscope.New()
 	srv := httptest.NewServer(server)
 	defer srv.Close()
 	out := startComponent(t, Write(), fmt.Sprintf("external_labels = {cluster = \"eu\"}\nendpoint {\n url = %q\n}", srv.URL), nil)

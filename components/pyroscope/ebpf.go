@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/profiles/hostprofile"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
+	"github.com/divvy-collector/divvy/profiles/ebpf"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -20,14 +20,14 @@ func EBPF() component.Kind {
 }
 
 type ebpfProfiler struct {
-	profiler *hostprofile.Profiler
+	profiler *ebpf.Profiler
 	tracer   component.Condition
 	targets  component.Condition
 }
 
 func newEBPF(env component.Env, a ebpfArguments) (component.Instance[ebpfArguments], error) {
 	e := &ebpfProfiler{}
-	e.profiler = hostprofile.NewProfiler(hostprofile.Config{
+	e.profiler = ebpf.NewProfiler(ebpf.Config{
 		Log:      env.Log,
 		Registry: env.Registry,
 		Memory:   env.Memory,
@@ -47,7 +47,7 @@ func newEBPF(env component.Env, a ebpfArguments) (component.Instance[ebpfArgumen
 // Update implements component.Instance.
 func (e *ebpfProfiler) Update(a ebpfArguments) error {
 	list := args.Targets(a.Targets)
-	targets := hostprofile.NewTargets(list, !a.TargetsOnly)
+	targets := ebpf.NewTargets(list, !a.TargetsOnly)
 
 	switch {
 	case !a.TargetsOnly:
@@ -59,7 +59,7 @@ func (e *ebpfProfiler) Update(a ebpfArguments) error {
 		e.targets.Set(component.Healthy, fmt.Sprintf("profiled targets: %d", targets.Len()))
 	}
 
-	e.profiler.Update(hostprofile.Settings{
+	e.profiler.Update(ebpf.Settings{
 		Tracer:       a.buildTracerSettings(),
 		Targets:      targets,
 		Next:         profiles.Fanout(Sinks(a.ForwardTo)),

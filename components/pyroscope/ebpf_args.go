@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/profiles/hostprofile"
+	"github.com/divvy-collector/divvy/profiles/ebpf"
 )
 
 // ebpfArguments are the arguments of pyroscope.ebpf.
@@ -116,7 +116,7 @@ func (a *ebpfArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *ebpfArguments) buildTracerSettings() hostprofile.TracerSettings {
+func (a *ebpfArguments) buildTracerSettings() ebpf.TracerSettings {
 	enabled := map[string]bool{
 		"dotnet":  a.DotNet,
 		"go":      a.Go,
@@ -134,7 +134,7 @@ func (a *ebpfArguments) buildTracerSettings() hostprofile.TracerSettings {
 		probes = append(probes, "uprobe:"+strings.TrimPrefix(p, "uprobe:"))
 	}
 
-	return hostprofile.TracerSettings{
+	return ebpf.TracerSettings{
 		SampleRate:       a.SampleRate,
 		Interpreters:     slices.Sorted(maps.Keys(enabled)),
 		OffCPUShare:      a.OffCPUShare,

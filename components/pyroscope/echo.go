@@ -4,10 +4,10 @@ import (
 	"context"
 	"os"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/components/pyroscope/echo"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
-	"github.com/divvy-collector/divvy/profiles/echo"
 )
 
 // Echo returns the component type pyroscope.echo, a divvy extension. It prints a line for each

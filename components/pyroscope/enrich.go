@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry/enrich"
 	"github.com/divvy-collector/divvy/telemetry/live"

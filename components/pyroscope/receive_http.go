@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/components/listen"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/components/adapter/listen"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/receive"

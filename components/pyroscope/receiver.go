@@ -3,7 +3,7 @@
 package pyroscope
 
 import (
-	core "github.com/divvy-collector/divvy/internal/components/pyroscope"
+	core "github.com/divvy-collector/divvy/components/args/pyroscope"
 	"github.com/divvy-collector/divvy/profiles"
 )
 

@@ -1,11 +1,11 @@
 package pyroscope
 
 import (
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/components/adapter"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/relabel"
 	"github.com/divvy-collector/divvy/telemetry/live"

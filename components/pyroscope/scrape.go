@@ -10,19 +10,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/alloyid"
-	"github.com/divvy-collector/divvy/internal/clients/probe"
-	"github.com/divvy-collector/divvy/internal/components/adapter"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/scrape"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/alloyid"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/reachability"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -260,7 +260,7 @@ func (s *pyroscopeScrape) Costs() []status.Cost {
 func (s *pyroscopeScrape) Scrapes(key owner.Key) []status.Scrape { return s.pool.Scrapes(key) }
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
-func (s *pyroscopeScrape) NewProbe(key owner.Key) *probe.Target { return s.pool.NewProbe(key) }
+func (s *pyroscopeScrape) NewProbe(key owner.Key) *reachability.Target { return s.pool.NewProbe(key) }
 
 // Discovered returns the discovered labels of a target: see component.Scraper.
 func (s *pyroscopeScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {

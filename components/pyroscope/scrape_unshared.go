@@ -1,13 +1,13 @@
 package pyroscope
 
 import (
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
-var _ fingerprint.Source = (*pyroscopeScrape)(nil)
+var _ duplicates.Source = (*pyroscopeScrape)(nil)
 
-// ListUnshared implements fingerprint.Source.
-func (s *pyroscopeScrape) ListUnshared() []fingerprint.Target {
+// ListUnshared implements duplicates.Source.
+func (s *pyroscopeScrape) ListUnshared() []duplicates.Target {
 	if s.isClustered() {
 		return nil
 	}

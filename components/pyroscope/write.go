@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/components/adapter/delivery"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/components/delivery"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles/push"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

@@ -12,11 +12,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/plainhttp"
+	"github.com/divvy-collector/divvy/base/http1"
 )
 
 // ErrUnusual means that the response is in a form that this package does not support.
-var ErrUnusual = plainhttp.ErrUnusual
+var ErrUnusual = http1.ErrUnusual
 
 // idleTimeout is how long a connection may be idle before it is closed.
 const idleTimeout = 5 * time.Minute

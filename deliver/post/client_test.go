@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // A testClient is a Client with a test server.

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
-	"github.com/divvy-collector/divvy/plainhttp"
+	"github.com/divvy-collector/divvy/base/http1"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 const (
@@ -184,12 +184,12 @@ func (c *conn) fillBuffer() error {
 // readResponse reads a response. Once the head is complete, err is nil even if the body cannot be
 // read.
 func (c *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
-	h, body, err := plainhttp.ParseHead(c.buf, r.visitHeader)
+	h, body, err := http1.ParseHead(c.buf, r.visitHeader)
 	for body == 0 && err == nil {
 		if err := c.fillBuffer(); err != nil {
 			return Answer{}, false, convertEOF(c, err)
 		}
-		h, body, err = plainhttp.ParseHead(c.buf, r.visitHeader)
+		h, body, err = http1.ParseHead(c.buf, r.visitHeader)
 	}
 	if err != nil {
 		return Answer{}, false, err
@@ -213,7 +213,7 @@ func (c *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
 // zero Answer for a redirect or a rejection of HTTP/1.1.
 func (c *conn) readUnusual(r *Request) Answer {
 	received := io.MultiReader(bytes.NewReader(c.buf), io.LimitReader(c.Conn, 2*maxBodyBytes))
-	resp, err := plainhttp.ReadFinalResponse(received)
+	resp, err := http1.ReadFinalResponse(received)
 	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 {
 		return Answer{}
 	}
@@ -249,16 +249,16 @@ func convertEOF(k *conn, err error) error {
 
 // A responseBody locates the body of a response in the buffer of its connection.
 type responseBody struct {
-	length     int64 // or plainhttp.Chunked
+	length     int64 // or http1.Chunked
 	start, end int   // offsets of the received part in the buffer
-	chunks     plainhttp.Chunks
+	chunks     http1.Chunks
 	complete   bool // the whole body was received
 }
 
 // consumeBuffer processes newly received bytes. It reports whether reading should stop, because the
 // body is complete, too large or malformed.
 func (b *responseBody) consumeBuffer(k *conn) (done bool) {
-	if b.length != plainhttp.Chunked {
+	if b.length != http1.Chunked {
 		b.end = b.start + int(min(int64(len(k.buf)-b.start), b.length))
 		b.complete = int64(b.end-b.start) == b.length
 		return b.complete || b.end-b.start >= maxBodyBytes

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 // encryptBytes is the part of a body that is encrypted for one system call.

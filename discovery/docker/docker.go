@@ -20,9 +20,9 @@ import (
 	"github.com/prometheus/prometheus/discovery/moby"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/local/dockerd"
+	"github.com/divvy-collector/divvy/base/dockerclient"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // Config wraps the configuration of Prometheus' Docker discovery.
@@ -31,7 +31,7 @@ type Config struct{ *moby.DockerSDConfig }
 // NewDiscoverer returns a discoverer without contacting the daemon. It returns an error if c is
 // invalid.
 func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	eventClient, err := dockerd.New(c.Host, c.HTTPClientConfig)
+	eventClient, err := dockerclient.New(c.Host, c.HTTPClientConfig)
 	if err != nil {
 		return nil, err
 	}
@@ -61,12 +61,12 @@ type eventDiscoverer struct {
 // Run sends a group whenever it has changed, until ctx is done.
 func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	changes := make(chan struct{}, 1)
-	changed := func() { wakeup.Notify(changes) }
+	changed := func() { syncs.Notify(changes) }
 
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() {
-		dockerd.Watch(ctx, d.client, dockerd.Watcher{
+		dockerclient.Watch(ctx, d.client, dockerclient.Watcher{
 			Actions:  []events.Action{events.ActionStart, events.ActionDie},
 			Happened: func(string, events.Action) { changed() },
 			Listening: func(isListening bool) {

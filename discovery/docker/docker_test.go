@@ -14,8 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/discovery"
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

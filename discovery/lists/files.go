@@ -18,8 +18,8 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/divvy-collector/divvy/local"
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
+	"github.com/divvy-collector/divvy/base/filewatch"
 )
 
 // Files configures a discoverer for target lists in files.
@@ -74,7 +74,7 @@ func (d *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 
 	scan := func() { d.scanFiles(ctx, up) }
 	scan()
-	local.Watch(ctx, local.Config{
+	filewatch.Watch(ctx, filewatch.Config{
 		Patterns: d.conf.Paths,
 		Every:    min(d.conf.Every, pollInterval),
 		Log:      d.log,
@@ -182,13 +182,13 @@ func (d *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 	if err == nil {
 		f.size = info.Size()
 		f.modified = info.ModTime()
-		content, err = text.ReadFile(path)
+		content, err = charset.ReadFile(path)
 	}
 
 	digest := xxhash.Sum64(content)
 	if err == nil && digest != f.digest {
 		isYAML := !strings.EqualFold(filepath.Ext(path), ".json")
-		groups, err = parseGroups(content, isYAML, model.MetaLabelPrefix+"filepath", text.Printable(path))
+		groups, err = parseGroups(content, isYAML, model.MetaLabelPrefix+"filepath", charset.Printable(path))
 	}
 
 	f.err = err
@@ -218,14 +218,14 @@ func (d *fileDiscoverer) logReadError(path string, err error) {
 	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 		err = pathErr.Err // the message already includes the path
 	}
-	err = fmt.Errorf("read %s: %w", text.Printable(path), err)
+	err = fmt.Errorf("read %s: %w", charset.Printable(path), err)
 	d.log.Error("cannot read target list; its last targets are kept", "err", err)
 }
 
 // makeEmptyGroups returns empty groups that remove the file's groups with indexes in [from, to).
 func makeEmptyGroups(path string, from, to int) (list []*targetgroup.Group) {
 	for i := from; i < to; i++ {
-		list = append(list, &targetgroup.Group{Source: formatSource(text.Printable(path), i)})
+		list = append(list, &targetgroup.Group{Source: formatSource(charset.Printable(path), i)})
 	}
 	return list
 }
@@ -272,7 +272,7 @@ func (m *fileMetrics) Unregister() { m.UnregisterMetrics() }
 
 // setModTime exports the modification time of a file. A zero time deletes the series.
 func (m *fileMetrics) setModTime(path string, at time.Time) {
-	path = text.Printable(path)
+	path = charset.Printable(path)
 	if at.IsZero() {
 		m.modTimes.DeleteLabelValues(path)
 		return

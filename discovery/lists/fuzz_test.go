@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 func FuzzServerResponse(f *testing.F) {

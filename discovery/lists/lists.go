@@ -19,13 +19,13 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	"go.yaml.in/yaml/v2"
 
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // parseGroups returns the groups of a list. Each group gets a unique source, and label is set to
 // from, the path or URL of the list.
 func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) ([]*targetgroup.Group, error) {
-	list, err := text.Decode(list)
+	list, err := charset.Decode(list)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) (
 		err = parseJSON(list, &groups)
 	}
 	if err != nil {
-		return nil, text.ExplainError(list, isYAML, err)
+		return nil, charset.ExplainError(list, isYAML, err)
 	}
 
 	for i, g := range groups {

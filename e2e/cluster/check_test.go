@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/e2e/cluster/counts"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // deliveryTimeout limits the time from the end of an outage to the arrival of its data.

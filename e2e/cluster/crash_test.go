@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/e2e/cluster/counts"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // The cost of a crash, from docs/guarantees.md, with a margin for a busy machine.

@@ -20,7 +20,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 var (
@@ -92,7 +92,7 @@ func runInCluster(m *testing.M) (code int, err error) {
 // requireCluster skips a test outside make long and make cluster-test.
 func requireCluster(t *testing.T) {
 	t.Helper()
-	long.Require(t)
+	testenv.Require(t)
 	if api == nil {
 		t.Fatal("-image is not set: run make cluster-test")
 	}

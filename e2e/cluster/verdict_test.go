@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/e2e/cluster/counts"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 type scrapesByTarget = map[string][]testbed.Scrape

@@ -17,7 +17,7 @@ import (
 
 	"github.com/golang/snappy"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 func TestPipelinesFilterAndAuthenticate(t *testing.T) {

@@ -100,7 +100,7 @@ func TestMissingValuesActAsTheirDefaults(t *testing.T) {
 }
 
 func TestProposedRulesPrecedeTheWriter(t *testing.T) {
-	files := findObject(t, render(t, chart, bothURLs, "--values=../../internal/try/reduce/testdata/reduce.yaml"), "ConfigMap").Data
+	files := findObject(t, render(t, chart, bothURLs, "--values=../../try/reduce/testdata/reduce.yaml"), "ConfigMap").Data
 	check(t, validate(t, files))
 
 	config := strings.Join(strings.Fields(files["config.alloy"]), " ")

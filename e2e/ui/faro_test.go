@@ -14,7 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 var faroSDK = flag.String("faro", "", "`folder` with the bundles of Faro's web SDK")

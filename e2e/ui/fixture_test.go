@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 // A fixture is the environment of one test: targets, a receiver, and the nodes' configuration.

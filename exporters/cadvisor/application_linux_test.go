@@ -11,7 +11,7 @@ import (
 	v1 "github.com/google/cadvisor/info/v1"
 	"github.com/google/cadvisor/lib/container"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // A labeledContainer is the process of the test.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/cadvisor/lib/watcher"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // A guardedPlugin registers its factory as a guardedFactory.

@@ -8,7 +8,7 @@ import (
 	"github.com/google/cadvisor/utils/oomparser"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // oomKills counts the processes that the kernel has killed for lack of memory. cAdvisor's manager

@@ -12,7 +12,7 @@ import (
 
 	"github.com/percona/mongodb_exporter/exporter"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // ErrMissing is nil: this build has the exporter.

@@ -17,7 +17,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 func parseDocument(t *testing.T, text string) (d bson.D) {

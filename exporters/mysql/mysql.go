@@ -21,12 +21,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/mysqld_exporter/collector"
 
-	"github.com/divvy-collector/divvy/exporters/flags"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/exporters/globalflags"
 )
 
 // globalFlags are the flags of all collectors in this process.
-var globalFlags = flags.New()
+var globalFlags = globalflags.New()
 
 // scrapers are the collectors by name.
 var scrapers = func() map[string]collector.Scraper {

@@ -2,7 +2,7 @@
 //
 // The collectors keep their settings in process-wide flags. They read some when they are created
 // and others whenever they collect. To have its own settings, a Node creates its own collectors and
-// sets the flags for each use, while Nodes with different settings wait: see package flags.
+// sets the flags for each use, while Nodes with different settings wait: see package globalflags.
 //
 // Invariant: if a collector hangs, such as filesystem on a dead NFS server, a scrape loses only
 // that collector's metrics.
@@ -22,12 +22,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/exporters/flags"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/exporters/globalflags"
 )
 
 // globalFlags are the flags of all collectors in this process.
-var globalFlags = flags.New()
+var globalFlags = globalflags.New()
 
 // Settings select the collectors of a Node and configure them.
 type Settings struct {

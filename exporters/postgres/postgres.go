@@ -16,11 +16,11 @@ import (
 	"github.com/prometheus-community/postgres_exporter/exporter"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/exporters/flags"
+	"github.com/divvy-collector/divvy/exporters/globalflags"
 )
 
 // globalFlags are the flags of postgres_exporter. Collectors read them when they are created.
-var globalFlags = flags.New()
+var globalFlags = globalflags.New()
 
 // Settings select the servers and their metrics.
 type Settings struct {

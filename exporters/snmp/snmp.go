@@ -25,8 +25,8 @@ import (
 	"github.com/prometheus/snmp_exporter/collector"
 	"github.com/prometheus/snmp_exporter/config"
 
-	"github.com/divvy-collector/divvy/exporters/flags"
-	"github.com/divvy-collector/divvy/internal/exporters/snmpconfig"
+	"github.com/divvy-collector/divvy/exporters/globalflags"
+	"github.com/divvy-collector/divvy/exporters/snmp/snmpconfig"
 )
 
 //go:embed snmp.yml.gz
@@ -91,7 +91,7 @@ type Walk struct {
 // globalFlags are the flags of snmp_exporter. All Exporters use fixedFlags, which leaves counters
 // as the device reports them.
 var (
-	globalFlags = flags.New()
+	globalFlags = globalflags.New()
 	fixedFlags  = map[string][]string{"snmp.wrap-large-counters": {"false"}}
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/statsd_exporter/pkg/metrics"
 	"github.com/prometheus/statsd_exporter/pkg/registry"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // maxEvents is the limit of observations in one line. The parser repeats a timer once for each

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/base/listener"
 )
 
 // A Socket is an address on which to receive lines.

@@ -36,11 +36,11 @@ import (
 	"github.com/prometheus/statsd_exporter/pkg/mappercache/randomreplacement"
 	"github.com/prometheus/statsd_exporter/pkg/registry"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // Settings configure the sockets of a Receiver and the parsing and mapping of lines.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // Balances holds the item counts of components, summed over all nodes. It is the response of

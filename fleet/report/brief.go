@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically

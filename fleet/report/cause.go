@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/report/coverage"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

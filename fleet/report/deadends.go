@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // This file finds the signals that have input and a writer, but of which no node has passed an item

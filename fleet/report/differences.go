@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/base/configdiff"
 )
 
 // maxChanges is the number of differences that a Drift lists.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // componentDigests holds the digests that the serving nodes report for one component.

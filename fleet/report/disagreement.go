@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/report/coverage"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/coverage"
 )
 
 // A coverageTracker follows the disagreements within one group of nodes: the fleet, or a pair.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 )
 
 // Limits of the groups that a node reports. The newest ones have priority.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 const (
@@ -27,12 +27,12 @@ type duplicateFinder struct {
 	cfg    *Config
 	poller *poller
 
-	local    cachedValue[[]fingerprint.Set]
+	local    cachedValue[[]duplicates.Set]
 	problems cachedValue[[]Problem]
 }
 
 // sampleSets returns this node's sets, each with at most limit hashes.
-func (d *duplicateFinder) sampleSets(limit int) (sets []fingerprint.Set) {
+func (d *duplicateFinder) sampleSets(limit int) (sets []duplicates.Set) {
 	if d.cfg.Fingerprints == nil {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (d *duplicateFinder) update(ctx context.Context, nodes []Node) {
 
 		peers := slices.DeleteFunc(d.poller.listLivePeers(), func(p Peer) bool { return hosts[p.Name] == "" })
 		req := request{Want: wantFingerprints, Limit: maxFingerprints / len(hosts)}
-		polled := pollPeers(ctx, d.poller, peers, req, func() []fingerprint.Set { return d.sampleSets(req.Limit) })
+		polled := pollPeers(ctx, d.poller, peers, req, func() []duplicates.Set { return d.sampleSets(req.Limit) })
 		return listDuplicateProblems(polled.responses, hosts)
 	})
 }
@@ -85,15 +85,15 @@ type duplicate struct {
 	count     int
 	nodes     []string
 	isCertain bool // the final labels and the receivers were compared
-	isLocal   bool // see fingerprint.Target
+	isLocal   bool // see duplicates.Target
 }
 
 // listDuplicateProblems returns a problem or a note for each component whose series several nodes send.
-func listDuplicateProblems(responses []nodeResponse[[]fingerprint.Set], hosts map[string]string) (list []Problem) {
+func listDuplicateProblems(responses []nodeResponse[[]duplicates.Set], hosts map[string]string) (list []Problem) {
 	byComponent := map[string][]duplicate{}
 	for key, sets := range groupFingerprints(responses, hosts) {
-		d := duplicate{isCertain: key.Receiver != fingerprint.Receiver{}, isLocal: key.IsLocal}
-		d.count, d.nodes = fingerprint.Compare(sets)
+		d := duplicate{isCertain: key.Receiver != duplicates.Receiver{}, isLocal: key.IsLocal}
+		d.count, d.nodes = duplicates.Compare(sets)
 		if d.count > 0 {
 			byComponent[key.Component] = append(byComponent[key.Component], d)
 		}
@@ -107,15 +107,15 @@ func listDuplicateProblems(responses []nodeResponse[[]fingerprint.Set], hosts ma
 
 // A fingerprintGroup identifies the sets that reach one receiver.
 type fingerprintGroup struct {
-	fingerprint.Scope
+	duplicates.Scope
 	host string // of a receiver with a loopback address
 }
 
 // groupFingerprints returns the sets of each group, by node.
 func groupFingerprints(
-	responses []nodeResponse[[]fingerprint.Set], hosts map[string]string,
-) map[fingerprintGroup]map[string]fingerprint.Set {
-	groups := map[fingerprintGroup]map[string]fingerprint.Set{}
+	responses []nodeResponse[[]duplicates.Set], hosts map[string]string,
+) map[fingerprintGroup]map[string]duplicates.Set {
+	groups := map[fingerprintGroup]map[string]duplicates.Set{}
 	for _, r := range responses {
 		if hosts[r.node] == "" {
 			continue
@@ -128,7 +128,7 @@ func groupFingerprints(
 			}
 
 			if groups[key] == nil {
-				groups[key] = map[string]fingerprint.Set{}
+				groups[key] = map[string]duplicates.Set{}
 			}
 			groups[key][r.node] = s
 		}

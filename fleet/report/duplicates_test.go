@@ -6,34 +6,34 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
 	// targets returns the targets from first to before end. Without a URL, their receiver is not known.
-	targets := func(url string, isLocal bool, first, end uint64) (list []fingerprint.Target) {
+	targets := func(url string, isLocal bool, first, end uint64) (list []duplicates.Target) {
 		for n := first; n < end; n++ {
-			var f fingerprint.Fingerprint
+			var f duplicates.Fingerprint
 			if url != "" {
-				f = fingerprint.Fingerprint{Receiver: fingerprint.NewReceiver(url, nil, ""), Series: n * 0x9e3779b97f4a7c15}
+				f = duplicates.Fingerprint{Receiver: duplicates.NewReceiver(url, nil, ""), Series: n * 0x9e3779b97f4a7c15}
 			}
-			list = append(list, fingerprint.Target{Key: n, IsLocal: isLocal, Fingerprints: []fingerprint.Fingerprint{f}})
+			list = append(list, duplicates.Target{Key: n, IsLocal: isLocal, Fingerprints: []duplicates.Fingerprint{f}})
 		}
 		return list
 	}
 	const mimir, sidecar = "http://mimir/push", "http://localhost:9090/push"
 
-	f := func(a, b []fingerprint.Target, count int, text string) {
+	f := func(a, b []duplicates.Target, count int, text string) {
 		t.Helper()
 		var got []Problem
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b", "c")
-			for name, list := range map[string][]fingerprint.Target{"a": a, "b": b, "c": targets(mimir, false, 1e6, 1e6+5)} {
+			for name, list := range map[string][]duplicates.Target{"a": a, "b": b, "c": targets(mimir, false, 1e6, 1e6+5)} {
 				n := w.nodes[name]
 				n.clustered = false
 				n.node.Addr = name + ":1"
-				n.cfg.Fingerprints = func() []fingerprint.Set { return fingerprint.Collect(component, list) }
+				n.cfg.Fingerprints = func() []duplicates.Set { return duplicates.Collect(component, list) }
 			}
 			w.setTargets(func(string) []string { return newAddresses(1) })
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 )
 
 // This file merges the effects of a fault into one problem.

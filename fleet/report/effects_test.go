@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

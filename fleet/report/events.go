@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 )
 
 // mergeEvents merges the events of several nodes, oldest first. Observations of the same change

@@ -3,9 +3,9 @@ package report
 import (
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/fleet/flows"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/fleet/report/flows"
 )
 
 // listVolumeProblems returns a note for each component whose volume is unusual. It is a warning if the

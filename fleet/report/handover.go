@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // In a large cluster, a node at rest requests outages only from the peers that it watches, and

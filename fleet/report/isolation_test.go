@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 func TestIsolatedNodeDoesNotBlameItsPeers(t *testing.T) {

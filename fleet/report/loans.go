@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A loanKey identifies a current or past loan.

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A loan is explained on each target, and once in the timeline. When the targets return, the reason

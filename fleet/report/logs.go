@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -36,12 +36,12 @@ func listLoopbackNotes(inv inventory, peers []Peer) (notes []condition.Condition
 func isSharedLoopback(t status.Target) bool {
 	isShared := t.Clustered && !t.Own
 	isProbe := strings.Contains(t.URL, "target=") // the exporter of any host can make it
-	return isShared && !isProbe && strings.HasPrefix(t.URL, "http") && fingerprint.IsLoopback(t.URL)
+	return isShared && !isProbe && strings.HasPrefix(t.URL, "http") && duplicates.IsLoopback(t.URL)
 }
 
 // findHost returns a name that is equal for the nodes at addresses of one host.
 func findHost(addr string) string {
-	if fingerprint.IsLoopback("//" + addr) {
+	if duplicates.IsLoopback("//" + addr) {
 		return "localhost"
 	}
 

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -3,7 +3,7 @@ package report
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/base/cell"
 )
 
 // A fleetCollector exports the result of Run's latest check.

@@ -3,12 +3,12 @@ package report
 import (
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/balance"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/configdiff"
-	"github.com/divvy-collector/divvy/internal/fleet/scale"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/configdiff"
+	"github.com/divvy-collector/divvy/cluster/balance"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/autoscale"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -72,8 +72,8 @@ type Node struct {
 	Coverage []Coverage `json:"coverage,omitzero"`
 	Drift    []Drift    `json:"drift,omitempty"`
 
-	Balance *balance.State `json:"balance,omitempty"` // load distribution of the cluster; only the adviser reports it
-	Scale   *scale.Result  `json:"scale,omitempty"`   // the nodes that the cluster needs; nil: not known
+	Balance *balance.State    `json:"balance,omitempty"` // load distribution of the cluster; only the adviser reports it
+	Scale   *autoscale.Result `json:"scale,omitempty"`   // the nodes that the cluster needs; nil: not known
 }
 
 // A Configuration describes the configuration that a node runs.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // A NodeProblem is a problem as one node reports it. Its Text and Nodes do not name the node.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -141,7 +141,7 @@ func (o *outageTracker) updateOwned(scan *outageScan) int {
 	}
 	o.down = down
 
-	wakeup.Notify(o.updated)
+	syncs.Notify(o.updated)
 	return len(down)
 }
 

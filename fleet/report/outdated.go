@@ -1,8 +1,8 @@
 package report
 
 import (
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 )
 
 // ListOutdatedProblems returns one problem that names the nodes of versions before 0.6.0, if there

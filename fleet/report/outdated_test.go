@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 func TestOutdatedPeerIsAProblemUntilItIsUpgraded(t *testing.T) {

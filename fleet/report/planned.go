@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // This file separates faults from the effects of planned changes: restarts, rollouts, new pods and

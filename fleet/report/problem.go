@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // A Problem is one entry of the fleet's verdict. It has one cause, however many nodes it affects.

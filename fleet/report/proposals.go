@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry/selector"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Proposals are rules for the largest metric families.

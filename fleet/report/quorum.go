@@ -3,7 +3,7 @@ package report
 import (
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A Quorum describes whether the cluster has its minimum number of members.

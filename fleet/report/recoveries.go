@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // Peers keep copies of a node's outages, and count them when they take over its targets. A node can

@@ -10,17 +10,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/configdiff"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/fleet/tap"
-	"github.com/divvy-collector/divvy/internal/fleet/trail"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/configdiff"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Config holds the data sources of a Reporter. The functions return data from memory and must be
@@ -60,7 +60,7 @@ type Config struct {
 	Snapshots func(component string) iter.Seq2[string, volume.Snapshot]
 
 	// Fingerprints returns the sets of the unshared targets of all components.
-	Fingerprints func() []fingerprint.Set
+	Fingerprints func() []duplicates.Set
 
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
@@ -78,7 +78,7 @@ type Config struct {
 	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
 
 	// Follow returns this node's part of Why. Like Try, it may send requests to targets.
-	Follow func(context.Context, trail.Query) trail.Report
+	Follow func(context.Context, explain.Query) explain.Report
 
 	Peers func() []Peer                                                       // all known incarnations of nodes
 	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // calls Answer on a peer
@@ -333,7 +333,7 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 	}
 
 	if age >= cacheTTL {
-		wakeup.Notify(r.refresh)
+		syncs.Notify(r.refresh)
 	}
 	return r.buildFleet(polled).Problems
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // A rule says how the verdict treats the problems with one code.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 func findInFiles(t *testing.T, glob, pattern string) (matches [][]string) {
@@ -42,8 +42,8 @@ func TestManualHasTheRulesOfTheVerdict(t *testing.T) {
 
 func TestEveryCodeHasARule(t *testing.T) {
 	declared := append(
-		findInFiles(t, "../../internal/runtime/condition/*.go", ` Code = "(.+?)"`),
-		findInFiles(t, "../../internal/runtime/accounting/*.go", ` Kind = "(.+?)"`)...)
+		findInFiles(t, "../../base/condition/*.go", ` Code = "(.+?)"`),
+		findInFiles(t, "../../base/accounting/*.go", ` Kind = "(.+?)"`)...)
 
 	for _, match := range declared {
 		if _, ok := rules[condition.Code(match[1])]; !ok {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // In a large cluster, a node requests briefs only from the peers that it watches. One node, the surveyor,

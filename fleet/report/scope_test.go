@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // newWatchingCluster returns nodes with 30 targets. Each watches its 12 successors in a shuffled order
@@ -265,7 +265,7 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 
 // pickLargeSize returns fewer nodes for short tests, which also run under the race detector.
 func pickLargeSize(t *testing.T) int {
-	if long.IsShort(t) {
+	if testenv.IsShort(t) {
 		return 32
 	}
 	return 60

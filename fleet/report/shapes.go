@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Shapes is the response of /api/v0/fleet/plan-shapes. It has one series for each combination of

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // Signals holds the throughput of each signal that is in use, summed over all nodes. It is the

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A savedHistory is the history of signals that a node keeps across a restart.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // surveyTimeout limits the wait for a peer that reads each label of millions of series.

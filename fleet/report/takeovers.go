@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // takeoverTime is the time in which the clocks count the missed slots of a dead peer. It is also the time

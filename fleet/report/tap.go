@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/fleet/tap"
+	"github.com/divvy-collector/divvy/fleet/tap"
 )
 
 // PollTap returns the new items of all nodes. If this node rejects the request, the others are not

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // Kinds of events.

@@ -1,6 +1,6 @@
 package report
 
-import "github.com/divvy-collector/divvy/fleet/owner"
+import "github.com/divvy-collector/divvy/cluster/owner"
 
 // Traffic is the bytes per second that shared targets send before decompression, by where they run.
 type Traffic struct {

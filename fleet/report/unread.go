@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 )
 
 // Unread lists the logs that only a dead node could read, such as its files.

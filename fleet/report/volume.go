@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Volume is the response of /api/v0/fleet/volume.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
-	"github.com/divvy-collector/divvy/metrics/remote/wire"
+	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 func TestProposalsNameNodesThatFailToCount(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/fleet/trail"
+	"github.com/divvy-collector/divvy/fleet/explain"
 )
 
 const (
@@ -18,17 +18,17 @@ const (
 )
 
 // Why follows a series or a line through all nodes. It fails if q is invalid.
-func (r *Reporter) Why(ctx context.Context, q trail.Query) (trail.Report, error) {
+func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, error) {
 	q.Text = strings.TrimSpace(q.Text)
 	if _, err := q.Parse(); err != nil {
-		return trail.Report{}, err
+		return explain.Report{}, err
 	}
 
 	q.Limit = max(maxExamined/(len(r.poller.listLivePeers())+1), 1)
 	req := request{Want: wantWhy, Why: q, timeout: whyTimeout}
-	polled := pollAll(ctx, r.poller, req, func() trail.Report { return r.followHere(ctx, q) })
+	polled := pollAll(ctx, r.poller, req, func() explain.Report { return r.followHere(ctx, q) })
 
-	all := trail.Merge(polled.values())
+	all := explain.Merge(polled.values())
 	for i, t := range all.Trails {
 		if t.Awaited != "" {
 			all.Trails[i] = addAwaitedError(t, r.Fleet(ctx).Nodes)
@@ -42,7 +42,7 @@ func (r *Reporter) Why(ctx context.Context, q trail.Query) (trail.Report, error)
 }
 
 // addAwaitedError ends a trail with the error of another node. A node that waits sends nothing, and so has none.
-func addAwaitedError(t trail.Trail, nodes []Node) trail.Trail {
+func addAwaitedError(t explain.Trail, nodes []Node) explain.Trail {
 	step := t.Steps[len(t.Steps)-1]
 	for i := range nodes {
 		for _, e := range nodes[i].Queues {
@@ -56,9 +56,9 @@ func addAwaitedError(t trail.Trail, nodes []Node) trail.Trail {
 	return t
 }
 
-func (r *Reporter) followHere(ctx context.Context, q trail.Query) trail.Report {
+func (r *Reporter) followHere(ctx context.Context, q explain.Query) explain.Report {
 	if r.cfg.Follow == nil {
-		return trail.Report{}
+		return explain.Report{}
 	}
 
 	q.Limit = min(max(q.Limit, 1), maxExamined)

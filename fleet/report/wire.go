@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/report/coverage"
-	"github.com/divvy-collector/divvy/internal/fleet/tap"
-	"github.com/divvy-collector/divvy/internal/fleet/trail"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/coverage"
+	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // A request is a message from one node to another. Requests and responses are JSON. A node ignores
@@ -48,8 +48,8 @@ import (
 //	{"want":"series","limit":…}     []volume.Sample
 //	{"want":"config"}               configdiff.Block
 //	{"want":"local-logs"}           Unread
-//	{"want":"fingerprints",…}       []fingerprint.Set
-//	{"want":"why","why":…}          trail.Report
+//	{"want":"fingerprints",…}       []duplicates.Set
+//	{"want":"why","why":…}          explain.Report
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -65,7 +65,7 @@ type request struct {
 	Balance accounting.Query   `json:"balance,omitzero"`
 	Volume  volume.Query       `json:"volume,omitzero"`
 	Tap     tap.Request        `json:"tap,omitzero"`
-	Why     trail.Query        `json:"why,omitzero"`
+	Why     explain.Query      `json:"why,omitzero"`
 	Limit   int                `json:"limit,omitempty"`
 	Survey  volume.SurveyQuery `json:"survey,omitzero"`
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/balance"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/balance"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A Division is the distribution of work in a stable cluster.

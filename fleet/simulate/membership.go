@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // start is the wall-clock time at which every simulation starts. The value is arbitrary, but

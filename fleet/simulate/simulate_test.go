@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // mustRun runs a simulation of n targets and fails the test on an error.
@@ -230,7 +230,7 @@ func countSlotsNaively(w *simulation, until time.Duration) (late, missed, double
 func TestSlotCountsMatchNaiveImplementation(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	rounds := 30
-	if long.IsShort(t) {
+	if testenv.IsShort(t) {
 		rounds = 10
 	}
 	for round := range rounds {

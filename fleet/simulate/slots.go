@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A slotOutcome is the result of simulating one slot.

@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/divvy-collector/divvy/internal/base/keyindex"
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/base/keyindex"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 )
 
 // A Kind is the plural API name of a custom resource.

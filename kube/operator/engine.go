@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"go.yaml.in/yaml/v2"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 

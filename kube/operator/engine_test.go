@@ -26,7 +26,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

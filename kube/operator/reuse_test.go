@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 // Pods come and go at random. Without ReusesTargets, old lists must also stay as they were.

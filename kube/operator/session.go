@@ -13,10 +13,10 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/divvy-collector/divvy/internal/base/keyindex"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/kube/operator/refs"
+	"github.com/divvy-collector/divvy/base/keyindex"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/kube/operator/secretcache"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 	"github.com/divvy-collector/divvy/kube/watch"
@@ -49,7 +49,7 @@ type session struct {
 	conf       Config
 	set        *watch.Set
 	pool       *sources.Pool
-	refCache   *refs.Book
+	refCache   *secretcache.Book
 	translator *translate.Translator
 	leases     []*watch.Lease // of the objects, one for each namespace
 	wake       chan struct{}  // requests a reconciliation
@@ -108,7 +108,7 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 	if cfg.Sharing != nil {
 		s.pool.ShareDiscovery(cfg.API, cfg.Sharing)
 	}
-	s.refCache = refs.New(refs.From(set.Client()), s.requestReconcile)
+	s.refCache = secretcache.New(secretcache.From(set.Client()), s.requestReconcile)
 	return s, nil
 }
 
@@ -119,7 +119,7 @@ func (s *session) close() {
 }
 
 // requestReconcile wakes run without blocking.
-func (s *session) requestReconcile() { wakeup.Notify(s.wake) }
+func (s *session) requestReconcile() { syncs.Notify(s.wake) }
 
 // run watches and reconciles the objects until ctx is done or the configuration is replaced.
 func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
@@ -315,7 +315,7 @@ func (s *session) reconcileObject(k objectKey) {
 func (s *session) translateObject(c *watch.Custom, o *objectState) []*config.ScrapeConfig {
 	res, err := s.translator.Translate(c.Object, func(r translate.Ref) (translate.Content, error) {
 		content, err := s.refCache.Lookup(r)
-		o.pending = o.pending || errors.Is(err, refs.ErrPending)
+		o.pending = o.pending || errors.Is(err, secretcache.ErrPending)
 		return content, err
 	})
 

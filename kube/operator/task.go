@@ -13,10 +13,10 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/base/keyindex"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
+	"github.com/divvy-collector/divvy/base/keyindex"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
+	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
 // A task is the mutable state from which a Job is built. It stores targets by source and group, so

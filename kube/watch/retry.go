@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
 )
 
 // Backoff between requests that get no response.

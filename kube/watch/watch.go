@@ -35,7 +35,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // A Key selects the objects to watch.

@@ -8,15 +8,15 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/local/dockerd"
+	"github.com/divvy-collector/divvy/base/dockerclient"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // BenchmarkLine measures the cost of a 200-byte line from the response body to the sink, excluding
 // the request.
 func BenchmarkLine(b *testing.B) {
-	c, err := dockerd.New("unix:///none.sock", config.DefaultHTTPClientConfig)
+	c, err := dockerclient.New("unix:///none.sock", config.DefaultHTTPClientConfig)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -60,7 +60,7 @@ func (lb *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int6
 		}
 	}
 
-	wakeup.Notify(lb.ready)
+	syncs.Notify(lb.ready)
 	return nil
 }
 
@@ -79,7 +79,7 @@ func (lb *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
 	b.oldestPartial = oldestPartial
 
 	if len(b.text) >= maxBatchBytes/2 {
-		wakeup.Notify(lb.flushNow)
+		syncs.Notify(lb.flushNow)
 	}
 	return true
 }
@@ -97,8 +97,8 @@ func (lb *lineBuffer) close() {
 	lb.closed = true
 	lb.mu.Unlock()
 
-	wakeup.Notify(lb.ready)
-	wakeup.Notify(lb.flushNow)
+	syncs.Notify(lb.ready)
+	syncs.Notify(lb.flushNow)
 }
 
 // nextBatch waits for lines and swaps them into b, reusing the old memory of b. It returns false
@@ -117,10 +117,10 @@ func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 		}
 		lb.mu.Unlock()
 
-		wakeup.Notify(lb.emptied)
+		syncs.Notify(lb.emptied)
 		if closed { // for the next call
-			wakeup.Notify(lb.ready)
-			wakeup.Notify(lb.flushNow)
+			syncs.Notify(lb.ready)
+			syncs.Notify(lb.flushNow)
 		}
 
 		if len(b.lines) > 0 || closed {

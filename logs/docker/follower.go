@@ -13,10 +13,10 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/logs/logsource"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/logsource"
 )
 
 const (

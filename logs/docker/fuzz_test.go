@@ -10,9 +10,9 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/local/dockerd"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/dockerclient"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // A daemonTransport returns one line for each log, and body for all other requests.
@@ -40,7 +40,7 @@ func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, res
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	dockerd.Watch(ctx, c, dockerd.Watcher{
+	dockerclient.Watch(ctx, c, dockerclient.Watcher{
 		Happened: func(string, events.Action) { eventCount++ },
 		Listening: func(is bool) {
 			if !is {

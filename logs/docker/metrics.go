@@ -3,7 +3,7 @@ package docker
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 )
 
 // metrics holds Alloy's metrics and a counter of truncated lines.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/logs/positions"
 )
 
 // A positionFile stores the position of each container on disk, by ID. An unknown container is read

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
 )
 
 func writeFile(t *testing.T, disk *vfs.Mem, name, text string) {

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Podman reports whole seconds, so lines of two runs of a container can have the same timestamp.
@@ -212,7 +212,7 @@ func runCrashLoop(t *testing.T, seed uint64, seenStops float64) (*receiver, map[
 }
 
 func TestCrashLoopDeliversEachLineOnce(t *testing.T) {
-	for seed := range long.Pick[uint64](100, 5000) {
+	for seed := range testenv.Pick[uint64](100, 5000) {
 		synctest.Test(t, func(t *testing.T) {
 			sink, want := runCrashLoop(t, seed, 1)
 			for key, lines := range want {
@@ -226,7 +226,7 @@ func TestCrashLoopDeliversEachLineOnce(t *testing.T) {
 
 // An unterminated line may be joined with the next one if the log was not read between the two.
 func TestUnseenStopsLoseNoLines(t *testing.T) {
-	for seed := range long.Pick[uint64](100, 5000) {
+	for seed := range testenv.Pick[uint64](100, 5000) {
 		synctest.Test(t, func(t *testing.T) {
 			sink, want := runCrashLoop(t, seed, 0.5)
 			for key, lines := range want {

@@ -14,15 +14,15 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/local/dockerd"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/dockerclient"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/positions"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // Settings select the logs to read and their destination.
@@ -148,7 +148,7 @@ func (s *Source) retryWithBackoff(ctx context.Context, changed <-chan struct{}, 
 func (s *Source) setProblem(err error) {
 	text := ""
 	if err != nil {
-		text = dockerd.Explain(err.Error())
+		text = dockerclient.Explain(err.Error())
 	}
 
 	s.mu.Lock()
@@ -182,7 +182,7 @@ func (s *Source) runSession(ctx context.Context) {
 	defer cancel()
 
 	wg.Go(func() {
-		dockerd.Watch(ctx, set.Client, dockerd.Watcher{
+		dockerclient.Watch(ctx, set.Client, dockerclient.Watcher{
 			Listening: s.setListening,
 			Happened:  s.handleEvent,
 			Actions:   []events.Action{events.ActionStart, events.ActionDestroy},
@@ -304,7 +304,7 @@ func (s *Source) wakeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.followers {
-		wakeup.Notify(f.wake)
+		syncs.Notify(f.wake)
 	}
 }
 
@@ -316,7 +316,7 @@ func (s *Source) handleEvent(id string, action events.Action) {
 	s.mu.Unlock()
 
 	if f != nil {
-		wakeup.Notify(f.wake)
+		syncs.Notify(f.wake)
 	} else if action == events.ActionDestroy {
 		s.reportSaveError(p.Drop(id))
 	}

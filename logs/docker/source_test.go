@@ -18,11 +18,11 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/local/dockerd"
+	"github.com/divvy-collector/divvy/base/dockerclient"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -141,7 +141,7 @@ type runningSource struct {
 // startSource runs a source until it is stopped.
 func startSource(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink, ids ...string) runningSource {
 	t.Helper()
-	c, err := dockerd.New(d.Host, config.DefaultHTTPClientConfig)
+	c, err := dockerclient.New(d.Host, config.DefaultHTTPClientConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func TestPositionOfRemovedContainerIsDeleted(t *testing.T) {
 
 // seedCount returns the number of random scenarios per test.
 func seedCount(t *testing.T) uint64 {
-	if long.IsShort(t) {
+	if testenv.IsShort(t) {
 		return 2
 	}
 	return 8

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/local/dockerd"
+	"github.com/divvy-collector/divvy/base/dockerclient"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // Status describes the reading of one container's log.
@@ -72,7 +72,7 @@ func (f *follower) setTargeted(targeted bool) {
 		interrupt()
 	}
 	if changed {
-		wakeup.Notify(f.wake)
+		syncs.Notify(f.wake)
 	}
 }
 
@@ -102,7 +102,7 @@ func (f *follower) finishRead() {
 func (f *follower) reportResult(res pollResult) {
 	problem := ""
 	if res.err != nil && !res.gone {
-		problem = dockerd.Explain(res.err.Error())
+		problem = dockerclient.Explain(res.err.Error())
 	}
 
 	f.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // maxMessage limits the decompressed size of a message.

@@ -12,13 +12,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/logs/logsource"
-	"github.com/divvy-collector/divvy/internal/logs/positions"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/logsource"
+	"github.com/divvy-collector/divvy/logs/positions"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // Config selects a journal, and describes how its entries are converted and forwarded.

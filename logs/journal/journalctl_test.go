@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -3,7 +3,7 @@ package journal
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 )
 
 // metrics have the names that existing dashboards use.

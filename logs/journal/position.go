@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/alloyid"
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/logs/positions"
+	"github.com/divvy-collector/divvy/telemetry/alloyid"
 )
 
 // A position records how far a journal has been read.

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/atomicfile"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
 )
 
 const cursor = "s=b579bddddc0241c681b9a3fe6ed8f2d4;i=1;b=22222222222222222222222222222222;m=f4240;t=6467f1bb68000;x=536a749dddf7a424"

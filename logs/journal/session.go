@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/logs"
 )
 

@@ -16,13 +16,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/singleton"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // A fixture is an API server, nodes that read its events, and a receiver. It runs in a synctest
@@ -60,7 +60,7 @@ func runFixture(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := &fixture{t: t, nodes: map[string]*node{}}
 		var stop func()
-		fx.Server, stop = kubefake.StartIn(t, memnet.New())
+		fx.Server, stop = kubefake.StartIn(t, testnet.New())
 		var err error
 		if fx.client, err = kubernetes.NewForConfig(fx.Config()); err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func (fx *fixture) node(name string) *node {
 func (n *node) start() {
 	set := n.fx.set
 	set.Next = n
-	set.Share = once.Config{
+	set.Share = singleton.Config{
 		Self: n.name, View: n.view,
 		Reaches: func(name string) bool { return !n.fx.nodes[name].isKilled() },
 		SendMessage: func(name string, message []byte) {

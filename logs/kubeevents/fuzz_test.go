@@ -17,12 +17,12 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/singleton"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // An eventServer is a transport that returns a list or a stream of changes once, and no events
@@ -60,7 +60,7 @@ func countLines(t *testing.T, server *eventServer, asJSON bool) int {
 		if err != nil {
 			t.Fatal(err)
 		}
-		share := once.Config{Self: "a", View: cell.New(owner.Alone("a"))}
+		share := singleton.Config{Self: "a", View: cell.New(owner.Alone("a"))}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := New(Config{Settings: Settings{Client: client, JSON: asJSON, Next: &sink, Share: share}, Disk: vfs.NewMem(), Dir: "data"}).Run(ctx); err != nil {

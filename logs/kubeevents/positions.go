@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/logs/positions"
 )
 
 // saveInterval is how often cursors are saved. After a kill, later events are read again, and

@@ -10,10 +10,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/cluster/singleton"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -30,11 +30,11 @@ const (
 	checkpointInterval = time.Second
 )
 
-// A namespaceReader reads one namespace, or all, for the duration of one once.Turn.
+// A namespaceReader reads one namespace, or all, for the duration of one singleton.Turn.
 type namespaceReader struct {
 	*Source
 	namespace string
-	turn      *once.Turn
+	turn      *singleton.Turn
 	set       Settings
 	at        cursor
 	origin    *logs.Origin
@@ -48,7 +48,7 @@ type namespaceReader struct {
 }
 
 // followNamespace reads a namespace until ctx is done, and returns the cursor for the next owner.
-func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
+func (s *Source) followNamespace(ctx context.Context, turn *singleton.Turn, namespace string) []byte {
 	// An Update may have replaced the reader of all namespaces. Its cursor is final only when it has ended.
 	for namespace != "" && s.isReading("") && backoff.Sleep(ctx, minBackoff) {
 	}
@@ -86,7 +86,7 @@ func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace
 // finishTurn saves and returns the cursor. If another node takes over, the local stages forward the
 // lines that they still hold. Otherwise the next process reads these lines again.
 func (r *namespaceReader) finishTurn(ctx context.Context) []byte {
-	var moved once.Moved
+	var moved singleton.Moved
 	at := r.at
 	if errors.As(context.Cause(ctx), &moved) && moved.To != "" {
 		r.conf.Log.Info("another node reads events", "namespace", r.namespace, "node", moved.To)

@@ -12,15 +12,15 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/logs/logsource"
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/singleton"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/logsource"
+	"github.com/divvy-collector/divvy/logs/positions"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // Settings select the events to read. Update replaces them.
@@ -32,7 +32,7 @@ type Settings struct {
 	Next       logs.Sink
 
 	// Share configures how the nodes share the namespaces. Only its View and Lease can change.
-	Share once.Config
+	Share singleton.Config
 }
 
 // Config holds the initial Settings and the options that Update cannot change.
@@ -52,7 +52,7 @@ type Source struct {
 	conf      Config
 	maxHeld   int
 	settings  *cell.Cell[Settings]
-	tasks     *once.Tasks
+	tasks     *singleton.Tasks
 	cursors   *positions.Table[cursor] // Run opens it
 	forwarder *logsource.Forwarder
 
@@ -80,7 +80,7 @@ func New(conf Config) *Source {
 		conf:     conf,
 		maxHeld:  maxHeld,
 		settings: cell.New(conf.Settings),
-		tasks:    once.New(conf.Settings.Share),
+		tasks:    singleton.New(conf.Settings.Share),
 		states:   map[string]*namespaceState{},
 	}
 	s.forwarder = logsource.NewForwarder(logsource.Config{
@@ -120,10 +120,10 @@ func (set Settings) taskNamespaces() []string {
 }
 
 // buildTasks returns a task for each namespace.
-func (s *Source) buildTasks(set Settings) map[owner.Key]once.Do {
-	tasks := map[owner.Key]once.Do{}
+func (s *Source) buildTasks(set Settings) map[owner.Key]singleton.Do {
+	tasks := map[owner.Key]singleton.Do{}
 	for _, namespace := range set.taskNamespaces() {
-		tasks[keyOf(namespace)] = func(ctx context.Context, turn *once.Turn) []byte {
+		tasks[keyOf(namespace)] = func(ctx context.Context, turn *singleton.Turn) []byte {
 			return s.followNamespace(ctx, turn, namespace)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // Each event arrives once with its timestamp and labels, despite equal timestamps, repetitions,

@@ -25,7 +25,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 )
 
 // parseLogs parses OTLP JSON.

@@ -3,7 +3,7 @@ package process
 import (
 	"fmt"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // lineCounts counts the lines of a workspace since the last commit. It records only where lines

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -181,7 +181,7 @@ func (bb *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
 	}
 
 	if !bb.awake.Load() {
-		wakeup.Notify(bb.wake)
+		syncs.Notify(bb.wake)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 )
 
 // Decolorize removes terminal escape sequences: colours, cursor movements and titles.
@@ -106,7 +106,7 @@ func (l Luhn) compile(b *builder) error {
 		delimiters:  l.Delimiters,
 	}
 	if l.SkipRegex != "" {
-		re, err := regex.Compile(l.SkipRegex)
+		re, err := linematch.Compile(l.SkipRegex)
 		if err != nil {
 			return fmt.Errorf("skip_regex: %w", err)
 		}
@@ -125,7 +125,7 @@ type luhnStage struct {
 	replacement string
 	minLength   int
 	delimiters  string
-	skip        *regex.Regexp // may be nil
+	skip        *linematch.Regexp // may be nil
 }
 
 func (s *luhnStage) processLine(l *line) verdict {

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/logs/process/fields"
-	"github.com/divvy-collector/divvy/logs/process/times"
+	"github.com/divvy-collector/divvy/logs/process/extract"
+	"github.com/divvy-collector/divvy/logs/timestamps"
 )
 
 // CRI parses the log format of container runtimes and joins partial lines. Lines in other formats
@@ -71,7 +71,7 @@ func (c *criStage) processLine(l *line) verdict {
 	l.setValue(c.content, value{kind: kindString, text: h.content})
 	l.setValue(c.time, value{kind: kindString, text: h.time})
 
-	if ns, ok := times.RFC3339(h.time); ok {
+	if ns, ok := timestamps.RFC3339(h.time); ok {
 		l.entry.Time = ns
 	}
 	l.entry.Line = h.content
@@ -202,11 +202,11 @@ func (Docker) compile(b *builder) error {
 type dockerStage struct {
 	relabeler                 int
 	output, stream, timestamp int // slots
-	paths                     fields.Paths
+	paths                     extract.Paths
 }
 
 func (d *dockerStage) processLine(l *line) verdict {
-	var found [3]fields.Value
+	var found [3]extract.Value
 	if !d.paths.Find(l.entry.Line, found[:]) {
 		return nextStep
 	}
@@ -214,9 +214,9 @@ func (d *dockerStage) processLine(l *line) verdict {
 	var texts [3][]byte
 	for i, f := range found {
 		switch f.Kind {
-		case fields.String:
+		case extract.String:
 			texts[i] = l.w.decodeJSONValue(f).text
-		case fields.Missing, fields.Null:
+		case extract.Missing, extract.Null:
 		default:
 			return nextStep
 		}
@@ -229,7 +229,7 @@ func (d *dockerStage) processLine(l *line) verdict {
 	l.setValue(d.stream, value{kind: kindString, text: texts[1]})
 	l.setValue(d.timestamp, value{kind: kindString, text: texts[2]})
 
-	if ns, ok := times.RFC3339(texts[2]); ok {
+	if ns, ok := timestamps.RFC3339(texts[2]); ok {
 		l.entry.Time = ns
 	}
 	l.entry.Line = texts[0]

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

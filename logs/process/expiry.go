@@ -7,7 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/base/cache"
 )
 
 // A stream that has ended cannot be told from one that is quiet, so both expire from the caches of

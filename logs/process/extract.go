@@ -7,10 +7,10 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/base/regexprefix"
-	"github.com/divvy-collector/divvy/logs/process/logfmt"
-	"github.com/divvy-collector/divvy/logs/process/pattern"
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/base/regexprefix"
+	"github.com/divvy-collector/divvy/logs/process/extract/logfmt"
+	"github.com/divvy-collector/divvy/logs/process/extract/pattern"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -25,7 +25,7 @@ func (r Regex) declareValues(n *valueUsage) {
 	if r.Source != "" {
 		n.markRead(r.Source)
 	}
-	if re, err := regex.Compile(r.Expression); err == nil {
+	if re, err := linematch.Compile(r.Expression); err == nil {
 		n.markWritten(re.Names()...)
 	}
 }
@@ -34,7 +34,7 @@ func (r Regex) compile(b *builder) error {
 	if r.Expression == "" {
 		return errors.New(`expression is empty: write one with named groups, such as "(?P<level>\\w+)"`)
 	}
-	re, err := regex.Compile(r.Expression)
+	re, err := linematch.Compile(r.Expression)
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
@@ -124,7 +124,7 @@ func (g *captureGroups) changeLabels(b *labels.Builder, l *line) {
 type regexStage struct {
 	step     int
 	source   int
-	expr     *regex.Regexp
+	expr     *linematch.Regexp
 	prefixes *regexprefix.Finder
 	groups   captureGroups
 }
@@ -251,7 +251,7 @@ func (l Logfmt) compile(b *builder) error {
 	}
 
 	if l.Regex != "" {
-		re, err := regex.Compile(l.Regex)
+		re, err := linematch.Compile(l.Regex)
 		if err != nil {
 			return fmt.Errorf("regex %q: %w", l.Regex, err)
 		}
@@ -270,9 +270,9 @@ type logfmtStage struct {
 	step      int
 	source    int
 	fields    []logfmtField
-	nameRegex *regex.Regexp // selects fields whose names are unknown at load; may be nil
-	readsAll  bool          // later stages read the fields of nameRegex
-	wanted    []string      // describes the fields, for a trace
+	nameRegex *linematch.Regexp // selects fields whose names are unknown at load; may be nil
+	readsAll  bool              // later stages read the fields of nameRegex
+	wanted    []string          // describes the fields, for a trace
 }
 
 // A logfmtField maps the key of a field to a slot.
@@ -290,7 +290,7 @@ func (ls *logfmtStage) addField(b *builder, key string, slot int) {
 }
 
 // addMatchingFields registers the fields whose names match re, except for mapped ones.
-func (ls *logfmtStage) addMatchingFields(b *builder, re *regex.Regexp, mapping map[string]string) {
+func (ls *logfmtStage) addMatchingFields(b *builder, re *linematch.Regexp, mapping map[string]string) {
 	ls.readsAll = b.main.readsAll
 	if !ls.readsAll {
 		for slot, name := range b.values[:b.numRead] {

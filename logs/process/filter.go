@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/regexprefix"
-	"github.com/divvy-collector/divvy/logs/process/regex"
-	"github.com/divvy-collector/divvy/logs/process/selector"
+	"github.com/divvy-collector/divvy/base/regexprefix"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
+	"github.com/divvy-collector/divvy/logs/process/linematch/selector"
 )
 
 // Drop drops lines for which all of its conditions hold.
@@ -57,7 +57,7 @@ func (s Drop) compile(b *builder) error {
 		}
 	}
 	if s.Expression != "" {
-		re, err := regex.Compile(s.Expression)
+		re, err := linematch.Compile(s.Expression)
 		if err != nil {
 			return fmt.Errorf("expression: %w", err)
 		}
@@ -75,7 +75,7 @@ type dropStage struct {
 	slots      []int
 	value      string
 	separator  string
-	expr       *regex.Regexp       // nil: none
+	expr       *linematch.Regexp   // nil: none
 	prefixes   *regexprefix.Finder // of expr
 	olderThan  time.Duration
 	longerThan int

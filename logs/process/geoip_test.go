@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/testkit/mmdb"
+	"github.com/divvy-collector/divvy/testkit/mmdb"
 )
 
 func TestGeoIP(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/jmespath-community/go-jmespath/pkg/api"
 	"github.com/jmespath-community/go-jmespath/pkg/parsing"
 
-	"github.com/divvy-collector/divvy/logs/process/fields"
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/logs/process/extract"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 )
 
 // JSON extracts values from the JSON in a line or a value. A missing field is null. If the text is
@@ -62,10 +62,10 @@ type jsonStage struct {
 	textIndex     int // in line.texts, which holds the text until a field is read
 	dropMalformed bool
 	dropped       dropCounter
-	paths         fields.Paths
+	paths         extract.Paths
 	simple        []jsonField
 	computed      []computedField
-	nameRegex     *regex.Regexp // selects fields whose names are unknown at load; may be nil
+	nameRegex     *linematch.Regexp // selects fields whose names are unknown at load; may be nil
 }
 
 // A jsonField is the value at a path, or at fallback if the path is missing. The two are equal
@@ -123,7 +123,7 @@ func (s *jsonStage) addMatchingFields(b *builder, expr string) error {
 	if expr == "" {
 		return nil
 	}
-	re, err := regex.Compile(expr)
+	re, err := linematch.Compile(expr)
 	if err != nil {
 		return fmt.Errorf("regex %q: %w", expr, err)
 	}
@@ -218,7 +218,7 @@ func (l *line) parseDeferred(i int) {
 func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 	w := l.w
 	for len(w.found) < s.paths.Len() {
-		w.found = append(w.found, fields.Value{})
+		w.found = append(w.found, extract.Value{})
 	}
 	found := w.found[:s.paths.Len()]
 	if !s.paths.Find(t, found) {
@@ -236,13 +236,13 @@ func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 	}
 	for _, f := range s.simple {
 		v := found[f.path]
-		if v.Kind == fields.Missing {
+		if v.Kind == extract.Missing {
 			v = found[f.fallback]
 		}
 
 		switch {
 		case !shouldSet(f.slot):
-		case v.Kind != fields.Missing || !f.isOptional:
+		case v.Kind != extract.Missing || !f.isOptional:
 			l.vals[f.slot] = w.decodeJSONValue(v)
 		case deferred:
 			l.vals[f.slot] = value{}
@@ -285,20 +285,20 @@ func (l *line) evalExpression(e computedField, decoded any) {
 	if err != nil {
 		return
 	}
-	var one fields.Paths
+	var one extract.Paths
 	at := one.Add("x")
-	out := make([]fields.Value, 1)
+	out := make([]extract.Value, 1)
 	one.Find(append(append([]byte(`{"x":`), raw...), '}'), out)
 	l.vals[e.slot] = l.w.decodeJSONValue(out[at])
 }
 
 // extractMatchingFields sets a value for each field whose name matches nameRegex.
 func (s *jsonStage) extractMatchingFields(l *line, t []byte) {
-	members, _ := fields.Members(nil, t)
+	members, _ := extract.Members(nil, t)
 	for _, m := range members {
 		name := m.Name.Text
 		if m.Name.Escaped {
-			name = fields.Unescape(nil, name)
+			name = extract.Unescape(nil, name)
 		}
 		if s.nameRegex.Match(name) {
 			l.setNamed(name, l.w.decodeJSONValue(m.Value))

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/process/fields"
+	"github.com/divvy-collector/divvy/logs/process/extract"
 )
 
 // A line is an entry that is being processed, with its extracted values.
@@ -128,28 +128,28 @@ func (l *line) copyLabelsToValues() {
 
 // decodeJSONValue converts a JSON field to a value. Numbers are written without an exponent, and
 // objects and arrays become strings.
-func (w *workspace) decodeJSONValue(v fields.Value) value {
+func (w *workspace) decodeJSONValue(v extract.Value) value {
 	from := len(w.mem)
 	switch v.Kind {
-	case fields.Missing, fields.Null:
+	case extract.Missing, extract.Null:
 		return value{kind: kindNull}
-	case fields.String:
+	case extract.String:
 		if !v.Escaped {
 			return value{kind: kindString, text: v.Text}
 		}
-		w.mem = fields.Unescape(w.mem, v.Text)
+		w.mem = extract.Unescape(w.mem, v.Text)
 		return value{kind: kindString, text: w.textSince(from)}
-	case fields.Bool:
+	case extract.Bool:
 		return value{kind: kindBool, text: v.Text}
-	case fields.Number:
+	case extract.Number:
 		if !bytes.ContainsAny(v.Text, ".eE") {
 			return value{kind: kindNumber, text: v.Text}
 		}
-		w.mem = fields.Decimal(w.mem, v.Text)
+		w.mem = extract.Decimal(w.mem, v.Text)
 		return value{kind: kindNumber, text: w.textSince(from)}
 	}
 
-	w.mem = fields.Compact(w.mem, v.Text)
+	w.mem = extract.Compact(w.mem, v.Text)
 	return value{kind: kindString, text: w.textSince(from)}
 }
 

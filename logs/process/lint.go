@@ -3,7 +3,7 @@ package process
 import (
 	"fmt"
 
-	"github.com/divvy-collector/divvy/logs/process/times"
+	"github.com/divvy-collector/divvy/logs/timestamps"
 )
 
 // Lint describes valid stages that probably do not work as intended.
@@ -34,7 +34,7 @@ func (l *linter) checkStages(outer stageRef, stages []Stage) {
 		case Labels:
 			l.checkLabels(ref, s)
 		case Timestamp:
-			if f, err := times.New(s.Format, s.Location); err == nil && f.Coarse() {
+			if f, err := timestamps.New(s.Format, s.Location); err == nil && f.Coarse() {
 				l.warn(ref, "the format %q names neither day nor hour; write a layout such as 2006-01-02T15:04:05",
 					s.Format)
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -37,7 +37,7 @@ func (s StructuredMetadata) compile(b *builder) error {
 	}
 
 	if s.Regex != "" {
-		re, err := regex.Compile(s.Regex)
+		re, err := linematch.Compile(s.Regex)
 		if err != nil {
 			return fmt.Errorf("regex %q: %w", s.Regex, err)
 		}
@@ -61,8 +61,8 @@ func (s StructuredMetadata) compile(b *builder) error {
 
 type metadataStage struct {
 	list      []metadataMapping
-	nameRegex *regex.Regexp   // selects further names; may be nil
-	drop      staticRelabeler // removes the labels from the stream
+	nameRegex *linematch.Regexp // selects further names; may be nil
+	drop      staticRelabeler   // removes the labels from the stream
 }
 
 // A metadataMapping is a metadata name and the source of its value.

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 	"github.com/divvy-collector/divvy/logs"
 )
 

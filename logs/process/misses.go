@@ -3,7 +3,7 @@ package process
 import (
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/base/regexprefix"
+	"github.com/divvy-collector/divvy/base/regexprefix"
 )
 
 // A matcher is a stage that has no effect on a line that does not match. If it counts its matches,

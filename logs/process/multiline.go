@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/process/fields"
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/logs/process/extract"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 )
 
 // Multiline joins lines into blocks, such as stack traces. A block starts with a line that matches
@@ -26,7 +26,7 @@ func (m Multiline) compile(b *builder) error {
 	if m.Firstline == "" {
 		return errors.New(`firstline is empty: write an expression that first lines match, such as "^\\S"`)
 	}
-	re, err := regex.Compile(m.Firstline)
+	re, err := linematch.Compile(m.Firstline)
 	if err != nil {
 		return fmt.Errorf("firstline: %w", err)
 	}
@@ -40,7 +40,7 @@ func (m Multiline) compile(b *builder) error {
 
 type multilineStage struct {
 	cfg    Multiline
-	first  *regex.Regexp
+	first  *linematch.Regexp
 	joiner int
 }
 
@@ -104,7 +104,7 @@ func (s *splitJSONStage) processLine(l *line) verdict {
 		return nextStep
 	}
 
-	list, ok := fields.Elements(nil, t)
+	list, ok := extract.Elements(nil, t)
 	if !ok {
 		return nextStep
 	}

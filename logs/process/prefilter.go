@@ -3,52 +3,52 @@ package process
 import (
 	"unsafe"
 
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 )
 
 // A skippableStage has no effect on a line that does not match an expression, so the stage and its
 // nested steps can be skipped.
 type skippableStage interface {
 	// requiredRegexp returns the expression, or nil if the stage may affect any line.
-	requiredRegexp() *regex.Regexp
+	requiredRegexp() *linematch.Regexp
 }
 
-func (d *dropStage) requiredRegexp() *regex.Regexp {
+func (d *dropStage) requiredRegexp() *linematch.Regexp {
 	if len(d.slots) > 0 {
 		return nil
 	}
 	return d.expr
 }
 
-func (s *regexStage) requiredRegexp() *regex.Regexp {
+func (s *regexStage) requiredRegexp() *linematch.Regexp {
 	if s.source != lineSlot {
 		return nil
 	}
 	return s.expr
 }
 
-func (m *matchStage) requiredRegexp() *regex.Regexp { return m.sel.Needs() }
+func (m *matchStage) requiredRegexp() *linematch.Regexp { return m.sel.Needs() }
 
 // A prefilter allows a step to be skipped without running it. Most stages only search a line, so
 // the line is searched once for all of them.
 type prefilter struct {
-	screen *regex.Screen // nil: the step always runs
-	bit    uint64        // of the step in screen
-	skipTo int           // the next step to run if no expression in screen can match
+	screen *linematch.Screen // nil: the step always runs
+	bit    uint64            // of the step in screen
+	skipTo int               // the next step to run if no expression in screen can match
 }
 
 const (
 	minPrefilterSteps = 4  // a prefilter does not pay off for fewer steps
-	maxPrefilterSteps = 64 // the capacity of a regex.Screen
+	maxPrefilterSteps = 64 // the capacity of a linematch.Screen
 )
 
 // assignPrefilters sets the prefilters of steps[from:], excluding nested steps.
 func assignPrefilters(steps []step, from int) {
 	var list []int
-	var exprs []*regex.Regexp
+	var exprs []*linematch.Regexp
 	finish := func() {
 		if len(list) >= minPrefilterSteps {
-			shared := regex.NewScreen(exprs)
+			shared := linematch.NewScreen(exprs)
 			for i, at := range list {
 				steps[at].prefilter = prefilter{screen: shared, bit: 1 << i, skipTo: steps[at].after}
 			}
@@ -80,9 +80,9 @@ func assignPrefilters(steps []step, from int) {
 	finish()
 }
 
-// A prefilterResult caches the result of a regex.Screen for one text.
+// A prefilterResult caches the result of a linematch.Screen for one text.
 type prefilterResult struct {
-	screen *regex.Screen
+	screen *linematch.Screen
 	text   *byte
 	size   int
 	hits   uint64

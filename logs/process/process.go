@@ -35,10 +35,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/namedfiles"
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/process/fields"
+	"github.com/divvy-collector/divvy/logs/process/extract"
 )
 
 // A Stage is the configuration of one stage. This package has a type for each stage of
@@ -279,7 +279,7 @@ type workspace struct {
 	source *source
 
 	// Scratch space for the current line.
-	found         []fields.Value
+	found         []extract.Value
 	captures      [][]byte
 	scratch       []byte
 	templateValue value  // the .Value of a template

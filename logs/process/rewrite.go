@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/base/regexprefix"
-	"github.com/divvy-collector/divvy/logs/process/fields"
-	"github.com/divvy-collector/divvy/logs/process/regex"
+	"github.com/divvy-collector/divvy/base/regexprefix"
+	"github.com/divvy-collector/divvy/logs/process/extract"
+	"github.com/divvy-collector/divvy/logs/process/linematch"
 	"github.com/divvy-collector/divvy/logs/process/templates"
 )
 
@@ -166,7 +166,7 @@ func (r Replace) declareValues(n *valueUsage) {
 		n.markWritten(r.Source)
 	}
 
-	if re, err := regex.Compile(r.Expression); err == nil {
+	if re, err := linematch.Compile(r.Expression); err == nil {
 		n.markWritten(re.Names()...)
 	}
 
@@ -180,7 +180,7 @@ func (r Replace) compile(b *builder) error {
 		return errors.New(`expression is empty: write one with a group around the text to replace, ` +
 			`such as "password=(\\S+)"`)
 	}
-	re, err := regex.Compile(r.Expression)
+	re, err := linematch.Compile(r.Expression)
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
@@ -208,7 +208,7 @@ func (r Replace) compile(b *builder) error {
 type replaceStage struct {
 	step        int
 	source      int
-	expr        *regex.Regexp
+	expr        *linematch.Regexp
 	prefixes    *regexprefix.Finder
 	replacement *templates.Template
 	slots       []int // of the groups
@@ -312,12 +312,12 @@ func (p *packStage) processLine(l *line) verdict {
 			continue
 		}
 
-		out = append(fields.Quote(out, []byte(name)), ':')
-		out = append(fields.Quote(out, t), ',')
+		out = append(extract.Quote(out, []byte(name)), ':')
+		out = append(extract.Quote(out, t), ',')
 		p.drops[i].processLine(l)
 	}
 	out = append(out, `"_entry":`...)
-	out = append(fields.Quote(out, l.entry.Line), '}')
+	out = append(extract.Quote(out, l.entry.Line), '}')
 
 	l.w.scratch = out
 	l.entry.Line = l.w.copyText(out)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/base/atomictime"
-	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/base/syncs/atomictime"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )

@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/logs/tiebreak"
-	"github.com/divvy-collector/divvy/logs/process/times"
+	"github.com/divvy-collector/divvy/logs/timestamps"
+	"github.com/divvy-collector/divvy/logs/timestamps/tiebreak"
 )
 
 // Timestamp sets the time of a line from an extracted value.
 type Timestamp struct {
 	Source      string
-	Format      string   // see package times
+	Format      string   // see package timestamps
 	Fallbacks   []string // formats to try if that fails
 	Location    string
 	OnFailure   string // fudge or skip
@@ -42,7 +42,7 @@ func (t Timestamp) compile(b *builder) error {
 		keep:  t.OnDuplicate == "keep",
 	}
 	for _, format := range append([]string{t.Format}, t.Fallbacks...) {
-		f, err := times.New(format, t.Location)
+		f, err := timestamps.New(format, t.Location)
 		if err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func (t Timestamp) compile(b *builder) error {
 type timestampStage struct {
 	cfg               Timestamp
 	step, slot, index int
-	formats           []*times.Format
+	formats           []*timestamps.Format
 	fudge, keep       bool
 }
 

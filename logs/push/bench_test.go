@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // benchAppend measures the cost of a 200-byte access log line from Append to disk. A batch

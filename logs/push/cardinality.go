@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/logs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/limit"
+	"github.com/divvy-collector/divvy/deliver/limit"
 )
 
 // statusBlocked is Loki's status for a tenant that its operator has blocked. It is a 2xx code so

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A crashPoint allows a number of disk changes and part of one more, and fails all later ones.
@@ -41,7 +41,7 @@ var errDead = errors.New("the process is dead")
 // order, even if a tenant has its own queue.
 func TestAcceptedLinesSurviveCrash(t *testing.T) {
 	seeds := uint64(200)
-	if long.IsShort(t) {
+	if testenv.IsShort(t) {
 		seeds = 30
 	}
 	accepted := 0

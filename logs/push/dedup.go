@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // A dedupIndex holds the last lines that the previous process wrote to a queue.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A reader simulates an endless file of numbered lines, assigned to streams in turn.
@@ -50,7 +50,7 @@ func (r *reader) read(n int) (list []logs.Entry) {
 // that are already queued, and with different labels.
 func TestKillCausesNoDuplicates(t *testing.T) {
 	seeds := uint64(200)
-	if long.IsShort(t) {
+	if testenv.IsShort(t) {
 		seeds = 30
 	}
 	reread := 0

@@ -14,8 +14,8 @@ import (
 	lokipush "github.com/grafana/loki/pkg/push"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // randomText returns text that does not compress well.

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/syncs/atomictime"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/base/atomictime"
-	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
-	"github.com/divvy-collector/divvy/internal/deliver/order"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/httpsend"
+	"github.com/divvy-collector/divvy/deliver/order"
+	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/deliver/writer"
 )
 
 const (

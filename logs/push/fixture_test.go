@@ -16,10 +16,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -58,7 +58,7 @@ func (fx *fixture) serve(w http.ResponseWriter, r *http.Request) {
 // newFixture runs a Writer with one endpoint, changed by edit.
 func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	t.Helper()
-	net := memnet.New()
+	net := testnet.New()
 	fx := &fixture{t: t, Loki: loki.New(loki.Config{}), streams: map[string]*logs.Stream{}}
 	fx.http = &http.Server{Handler: http.HandlerFunc(fx.serve)}
 	listener := net.Listen("10.0.0.1:80")

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 var (

@@ -3,9 +3,9 @@ package push
 import (
 	"testing"
 
+	"github.com/divvy-collector/divvy/base/protofield"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/base/protofield"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 func TestLimitedStreamIsFoundByItsLabels(t *testing.T) {

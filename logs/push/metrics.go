@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/deliver/writer"
 )
 
 // metrics holds the metrics of a Writer, under Alloy's names where they exist. Counters are read

@@ -14,11 +14,11 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // A testCluster is a set of nodes that send logs to one receiver. The logs move between the nodes.
@@ -26,7 +26,7 @@ type testCluster struct {
 	*loki.Loki
 	t           *testing.T
 	rnd         *rand.Rand
-	net         *memnet.Net
+	net         *testnet.Net
 	mu          sync.Mutex           // guards nodes against the Writers' callbacks
 	nodes       map[string]*testNode // the running nodes
 	disks       map[string]vfs.FS
@@ -53,7 +53,7 @@ type testLog struct {
 // newTestCluster returns a cluster without nodes.
 func newTestCluster(t *testing.T, seed uint64, edit func(*Config)) *testCluster {
 	tc := &testCluster{
-		Loki: loki.New(loki.Config{}), t: t, rnd: rand.New(rand.NewPCG(seed, 1)), net: memnet.New(),
+		Loki: loki.New(loki.Config{}), t: t, rnd: rand.New(rand.NewPCG(seed, 1)), net: testnet.New(),
 		nodes: map[string]*testNode{}, disks: map[string]vfs.FS{}, edit: edit,
 	}
 	server := &http.Server{Handler: tc.Loki}
@@ -228,7 +228,7 @@ func TestBacklogsAreOrderedAcrossNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates six hours")
 	}
-	seeds := long.Pick[uint64](1, 5)
+	seeds := testenv.Pick[uint64](1, 5)
 	f := func(seed uint64, window time.Duration) (rejected int) {
 		synctest.Test(t, func(t *testing.T) {
 			tc := newTestCluster(t, seed, func(c *Config) { c.Endpoints[0].Window = window })

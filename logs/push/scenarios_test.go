@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // A label with trace IDs exhausts the receiver's stream limit. Existing streams continue without

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/httpsend"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 var _ deliver.Signal = (*endpoint)(nil)

@@ -9,9 +9,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"
 
+	"github.com/divvy-collector/divvy/base/protofield"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/base/protofield"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
 // A splitter is the deliver.Splitter of Loki's push API. A run is one stream message of a request.

@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )

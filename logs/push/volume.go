@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // streamSums add up the lines of one batch.

@@ -10,13 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // A Writer sends lines to the endpoints of its Config. It is a logs.Sink. It is safe for concurrent

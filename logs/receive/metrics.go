@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 )
 
 // routes are the values of the label route, by path.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -3,7 +3,7 @@ package relabel
 import (
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/logs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

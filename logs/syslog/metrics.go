@@ -3,7 +3,7 @@ package syslog
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 )
 
 // Metrics holds the metrics that all listeners of a component share.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // Names resolves and caches the host names of senders. It is safe for concurrent use. A nil Names

@@ -17,10 +17,10 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
-	"github.com/divvy-collector/divvy/internal/testkit/testport"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // Limits of a connection.

@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/net/ipv4"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/runtime/listener"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // Limits on buffered datagrams.
@@ -59,7 +59,7 @@ func (buf *datagramBuffer) swapBlock(empty *datagramBlock) *datagramBlock {
 	defer buf.mu.Unlock()
 	b := buf.block
 	buf.block = empty
-	wakeup.Notify(buf.emptied)
+	syncs.Notify(buf.emptied)
 	return b
 }
 
@@ -81,7 +81,7 @@ func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 	full := buf.block.isFull()
 	buf.mu.Unlock()
 
-	wakeup.Notify(buf.filled)
+	syncs.Notify(buf.filled)
 	for full {
 		if _, open := <-buf.emptied; !open {
 			return

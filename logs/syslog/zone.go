@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/logs/yearless"
+	"github.com/divvy-collector/divvy/logs/timestamps/yearless"
 )
 
 // maxSkew is how far a sender's clock may be ahead.

@@ -31,5 +31,5 @@
 // Invariant: the lines of a log keep the order in which they were written, also across a rotation.
 // Invariant: memory is bounded by one buffer for all files, and a few hundred bytes for each.
 //
-// SetTargets, SetSink and Update may be called before and during Run. Package match finds files.
+// SetTargets, SetSink and Update may be called before and during Run. Package filematch finds files.
 package tail

@@ -15,12 +15,12 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/match"
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // A recordingSink records lines in order, and can be set to reject them.
@@ -108,7 +108,7 @@ func newFixture(t *testing.T, s Settings, names ...string) *fixture {
 func (r *fixture) selectFiles(names ...string) {
 	r.targets = nil
 	for _, name := range names {
-		r.targets = append(r.targets, labels.FromStrings(match.Path, r.path(name), "job", "test", match.Exclude, r.path(r.exclude)))
+		r.targets = append(r.targets, labels.FromStrings(filematch.Path, r.path(name), "job", "test", filematch.Exclude, r.path(r.exclude)))
 	}
 	if r.Tailer != nil {
 		r.SetTargets(r.targets)

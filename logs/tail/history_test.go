@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // A simulation writes numbered lines to app.log, and rotates it.
@@ -185,8 +185,8 @@ func (s *simulation) changeNeighbours() {
 // line once, the lines of a log are in order, and no other file is read.
 func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
 	integration.RequireLinux(t, "the present names of open files")
-	seeds := uint64(long.Pick(450, 2000))
-	if long.IsShort(t) {
+	seeds := uint64(testenv.Pick(450, 2000))
+	if testenv.IsShort(t) {
 		seeds = 30
 	}
 	t.Run("unseen file in old/", func(t *testing.T) { playHistory(t, 623) })

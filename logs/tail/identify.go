@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // This file decides where reading begins in a selected file. The first rule that applies counts:

@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
-	"github.com/divvy-collector/divvy/internal/testkit/integration"
+	"github.com/divvy-collector/divvy/base/condition/conditiontest"
+	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // expectFiles waits until every file is identified, and compares the number of lines by file name.

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

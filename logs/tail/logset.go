@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // A logSet holds the logs that are selected or have open files, and the order in which they are
@@ -61,7 +61,7 @@ func (s *logSet) enqueue(l *log) {
 
 func (s *logSet) wakeReader() {
 	if len(s.queue) > 0 {
-		wakeup.Notify(s.work)
+		syncs.Notify(s.work)
 	}
 }
 

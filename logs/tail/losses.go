@@ -1,7 +1,7 @@
 package tail
 
 import (
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 var discardLogger = slog.New(slog.DiscardHandler)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
 )
 
 // targetsPerLock is the number of targets after which a poll lets the reader run.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
 )
 
 // A batchReader fills the batch from the queued logs, and saves the positions after its delivery.

@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/match"
+	"github.com/divvy-collector/divvy/logs/filematch"
+	"github.com/divvy-collector/divvy/logs/positions"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -104,7 +104,7 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 	r.write("app.log", lines(0, 2))
 	r.advance(tick)
 	for i := range 5 {
-		r.targets = []telemetry.Target{labels.FromStrings(match.Path, r.path("app.log"), "annotation", fmt.Sprint(i))}
+		r.targets = []telemetry.Target{labels.FromStrings(filematch.Path, r.path("app.log"), "annotation", fmt.Sprint(i))}
 		r.SetTargets(r.targets)
 		if i%2 == 1 {
 			r.restart()
@@ -122,7 +122,7 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 // Several targets of one path are several streams; the file is read once.
 func TestPathWithTwoSetsOfLabels(t *testing.T) {
 	r := newFixture(t, Settings{})
-	r.targets = append(r.targets, labels.FromStrings(match.Path, r.path("app.log"), "job", "other"), r.targets[0])
+	r.targets = append(r.targets, labels.FromStrings(filematch.Path, r.path("app.log"), "job", "other"), r.targets[0])
 	r.SetTargets(r.targets)
 	r.write("app.log", "a\nb\n")
 	r.advance(tick)

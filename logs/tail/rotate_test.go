@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
 )
 
 // compress imitates gzip: the archive gets the time of the original, which is deleted.

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/match"
+	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -75,7 +75,7 @@ func startTailer(t testing.TB, s logs.Sink, dir string, paths ...string) (*Taile
 	}
 	var targets []telemetry.Target
 	for _, path := range paths {
-		targets = append(targets, labels.FromStrings(match.Path, path))
+		targets = append(targets, labels.FromStrings(filematch.Path, path))
 	}
 	tailer.SetSink(s)
 	tailer.SetTargets(targets)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // A rotationSearch examines the rotated files of logs on disk. It changes neither positions nor

@@ -11,8 +11,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/divvy-collector/divvy/internal/logs/positions"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/logs/positions"
 )
 
 // The positions of files that no longer exist are kept, because logrotate compresses a file a day

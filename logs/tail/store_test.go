@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/atomicfile"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
 )
 
 func TestTrimRotation(t *testing.T) {

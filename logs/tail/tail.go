@@ -9,12 +9,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/logs/logsource"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/logs/match"
-	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
+	"github.com/divvy-collector/divvy/logs/filematch/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -155,7 +155,7 @@ type selection struct {
 func mergeTargets(targets []telemetry.Target) (list []selection) {
 	indexes := map[string]int{}
 	for _, target := range targets {
-		path := target.Get(match.Path)
+		path := target.Get(filematch.Path)
 		if path == "" {
 			continue
 		}
@@ -173,7 +173,7 @@ func mergeTargets(targets []telemetry.Target) (list []selection) {
 		if !slices.ContainsFunc(s.labels, func(l telemetry.Labels) bool { return labels.Equal(l, sent) }) {
 			s.labels = append(s.labels, sent)
 		}
-		if pattern := target.Get(match.Exclude); pattern != "" {
+		if pattern := target.Get(filematch.Exclude); pattern != "" {
 			s.exclusions = append(s.exclusions, pattern)
 		}
 	}

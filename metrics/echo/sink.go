@@ -19,8 +19,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/exemplar"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 )
 
 // A Format is an output format.

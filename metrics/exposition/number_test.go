@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/value"
 
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // referenceNumber parses a value as Prometheus' parser does.
@@ -96,7 +96,7 @@ func TestNumberEqualsStrconv(t *testing.T) {
 func TestNumberEqualsStrconvAtRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	n := 200_000
-	if long.IsShort(t) {
+	if testenv.IsShort(t) {
 		n = 20_000
 	}
 	for range n {

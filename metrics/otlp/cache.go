@@ -10,8 +10,8 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/base/protofield"
+	"github.com/divvy-collector/divvy/base/cache"
+	"github.com/divvy-collector/divvy/base/protofield"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/telemetry"
 )

@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/divvy-collector/divvy/internal/base/protofield"
+	"github.com/divvy-collector/divvy/base/protofield"
 	"github.com/divvy-collector/divvy/metrics/receive"
 )
 

@@ -12,12 +12,12 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 )
 
 const (
@@ -219,7 +219,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	}
 
 	s.appended += uint64(len(s.pending) - before)
-	wakeup.Notify(s.wake)
+	syncs.Notify(s.wake)
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )

@@ -1,8 +1,8 @@
 package otlp
 
 import (
-	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/metrics/receive"
+	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // withoutTenants returns a function that renames the tenant's label and calls add. It examines labels

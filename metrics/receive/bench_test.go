@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

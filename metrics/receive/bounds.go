@@ -3,7 +3,7 @@ package receive
 import (
 	"errors"
 
-	"github.com/divvy-collector/divvy/internal/runtime/decodesize"
+	"github.com/divvy-collector/divvy/base/decodesize"
 )
 
 // The decoded sizes of the elements of both request versions.

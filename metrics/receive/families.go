@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/internal/base/cache"
-	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 )
 
 // maxFamilies limits the size of a familyTable.

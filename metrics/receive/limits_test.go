@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 

@@ -16,12 +16,12 @@ import (
 	"github.com/prometheus/common/model"
 	"golang.org/x/time/rate"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
-	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // Path is where senders expect a Receiver.

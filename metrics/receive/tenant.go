@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // readTenant returns the tenant of a request, or "" if it has none or Config.KeepTenant is off.

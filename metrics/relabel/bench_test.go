@@ -7,9 +7,9 @@ import (
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 	"github.com/prometheus/prometheus/model/textparse"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // A constantSink returns the same handle for every series.

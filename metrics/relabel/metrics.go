@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 )
 
 // metrics holds the metrics, under the names that existing dashboards use. The "cache" in these

@@ -29,7 +29,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/enrich"
 	"github.com/divvy-collector/divvy/telemetry/live"

@@ -6,13 +6,13 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 // recordInLedger enters a scrape in the ledger. The samples of a failed scrape are not counted, since
 // their number is rarely known.
-func (s *settings) recordInLedger(id *identity, r *walk.Result) {
+func (s *settings) recordInLedger(id *identity, r *scrapecache.Result) {
 	ledger := s.cfg.Flow.Ledger()
 	newFailure := func(text string) accounting.Failure {
 		return accounting.Failure{Error: text, Example: id.Shown, Subject: id.shown.Get(model.JobLabel)}

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // initialDiscovery is the time after its first target in which a pool receives the rest of those that
@@ -44,7 +44,7 @@ func (a *additions) recordChanges(before *targetList, changed []listEntry, now t
 
 func (a *additions) isRecent(key owner.Key, now time.Time) bool { return now.Before(a.until[key]) }
 
-// removalMemory, plus three intervals, is longer than the age up to which package walk regards a
+// removalMemory, plus three intervals, is longer than the age up to which package scrapecache regards a
 // process as new.
 const removalMemory = 5 * time.Minute
 

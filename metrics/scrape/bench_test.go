@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

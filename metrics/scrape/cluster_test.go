@@ -14,8 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A testCluster is a cluster of pools that scrape the same fake targets. The test sets the Views.

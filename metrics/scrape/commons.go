@@ -12,10 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -25,7 +25,7 @@ import (
 type Commons struct {
 	name             string // label scrape_job of metrics; empty: each pool has its own
 	metrics          *metrics
-	walks            chan *walk.Walk
+	walks            chan *scrapecache.Walk
 	yielder          yielder
 	seed             maphash.Seed // of all walks
 	depot            *fetch.Depot
@@ -36,7 +36,7 @@ type Commons struct {
 	mu     sync.Mutex
 	pools  map[*Pool]struct{} // pools that have not stopped
 	loop   *fetch.Loop        // shared by the pools; nil: there are none
-	outbox *post.Outbox       // shared by the pools; nil until the first pool or SetSender
+	outbox *batcher.Outbox    // shared by the pools; nil until the first pool or SetSender
 }
 
 // NewCommons returns a Commons without pools. Its metrics are registered with r unless r is nil. If
@@ -45,14 +45,14 @@ type Commons struct {
 func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 	c := &Commons{
 		name:             name,
-		walks:            make(chan *walk.Walk, runtime.GOMAXPROCS(0)),
+		walks:            make(chan *scrapecache.Walk, runtime.GOMAXPROCS(0)),
 		seed:             maphash.MakeSeed(),
 		depot:            fetch.NewDepot(),
 		defaultBodyLimit: defaultBodyLimit(),
 		pools:            map[*Pool]struct{}{},
 	}
 	for range cap(c.walks) {
-		c.walks <- walk.New(c.seed)
+		c.walks <- scrapecache.New(c.seed)
 	}
 
 	owned := c.sumOverPools((*Pool).countOwned)
@@ -84,15 +84,15 @@ func (c *Commons) Slots() (served, missed int64) {
 func (c *Commons) SetSender(send func(node string, payload []byte)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.outbox = post.New(send)
+	c.outbox = batcher.New(send)
 }
 
 // ensureOutbox returns the outbox. If there is none yet, it makes one that uses send.
-func (c *Commons) ensureOutbox(send func(node string, payload []byte)) *post.Outbox {
+func (c *Commons) ensureOutbox(send func(node string, payload []byte)) *batcher.Outbox {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.outbox == nil {
-		c.outbox = post.New(send)
+		c.outbox = batcher.New(send)
 	}
 	return c.outbox
 }
@@ -157,7 +157,7 @@ func (c *Commons) sumOverPools(of func(*Pool) float64) func() float64 {
 // ReceiveMessage handles messages from another node about targets of any of the pools: see
 // Pool.ReceiveMessage.
 func (c *Commons) ReceiveMessage(log *slog.Logger, from string, payload []byte) {
-	messages := post.Decode(log, from, payload)
+	messages := batcher.Decode(log, from, payload)
 	scheduled := handover.FindScheduled(messages)
 
 	for _, p := range c.listPools() {

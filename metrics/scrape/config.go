@@ -13,11 +13,11 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/schedule"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -38,8 +38,8 @@ type Config struct {
 	Fallback       Protocol   // for responses without a usable Content-Type
 	EscapingScheme model.EscapingScheme
 
-	walk.Rules       // how a response becomes samples; DefaultType is set by Fallback
-	TargetLimit uint // of the pool; beyond it all scrapes fail; 0: none
+	scrapecache.Rules      // how a response becomes samples; DefaultType is set by Fallback
+	TargetLimit       uint // of the pool; beyond it all scrapes fail; 0: none
 
 	NativeHistograms  bool // ingest native histograms
 	ClassicHistograms bool // ingest classic ones in addition to native ones

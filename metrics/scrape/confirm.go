@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/fleet/ownership"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/ownership"
+	"github.com/divvy-collector/divvy/cluster/schedule"
 )
 
 // Nodes agree on the owner of a slot, but each node discovers targets by itself. The new owner of a
@@ -81,7 +81,7 @@ func (t *target) receiveUnserved(from string, first time.Time) {
 // the pool's mu.
 type moveTracker struct {
 	driver   *ownership.Driver[*target, noState]
-	outbox   *post.Outbox
+	outbox   *batcher.Outbox
 	recheck  *recheckTimer
 	settings func() *settings // returns the current ones
 

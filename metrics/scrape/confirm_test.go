@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // dropMessages drops the messages for which drop returns true. drop is called once
@@ -286,7 +286,7 @@ func TestNewOwnerThatGetsNoQueriesMarksAlone(t *testing.T) {
 // Nodes join and withdraw while each node discovers and removes each target at its
 // own time, or never lists it. Odd seeds lose one packet per target.
 func TestRandomRemovalsDuringMovesAreMarkedOnce(t *testing.T) {
-	for seed := range long.Pick[uint64](40, 2000) {
+	for seed := range testenv.Pick[uint64](40, 2000) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			runCluster(t, 24, func(c *testCluster) {
 				r := rand.New(rand.NewPCG(seed, 8))

@@ -1,7 +1,7 @@
 // Package scrape fetches the expositions of targets at their slots and turns
 // each into one batch for a sink.
 //
-//	schedule.Clock ─► serve ─► package fetch ─► package walk ─► Sink.Append ─► CommitSoon
+//	schedule.Clock ─► serve ─► package fetch ─► package scrapecache ─► Sink.Append ─► CommitSoon
 //	  (slots)          │      (plain HTTP: one   (one Walk per processor)        (the tick is done)
 //	                   │       goroutine for all)
 //	                   └─► net/http (the rest: a goroutine per scrape in flight)
@@ -18,7 +18,7 @@
 // The last two run their work in the pool's taskGroup, which orders the tasks of each target. The
 // pools of a component share a Commons.
 //
-// The semantics follow Prometheus' scrape loop, except for the differences that package walk
+// The semantics follow Prometheus' scrape loop, except for the differences that package scrapecache
 // documents and these:
 //
 //   - A scrape belongs to a slot, an instant that depends on the target alone

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 

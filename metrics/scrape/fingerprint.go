@@ -3,12 +3,12 @@ package scrape
 import (
 	"net/url"
 
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 // ListFingerprints returns the scraped targets with their fingerprints. With onlyOwn, it omits those that
 // other nodes can reach.
-func (p *Pool) ListFingerprints(onlyOwn bool) (list []fingerprint.Target) {
+func (p *Pool) ListFingerprints(onlyOwn bool) (list []duplicates.Target) {
 	l, active := p.takeSnapshot()
 	defer l.unpin()
 
@@ -18,7 +18,7 @@ func (p *Pool) ListFingerprints(onlyOwn bool) (list []fingerprint.Target) {
 		}
 
 		if a, ok := active[e.key]; ok {
-			list = append(list, fingerprint.Target{
+			list = append(list, duplicates.Target{
 				Key:          uint64(e.key),
 				IsLocal:      e.isLocal || l.set.isLocalURL(a.id.Shown),
 				Fingerprints: a.loadFingerprints(),
@@ -32,12 +32,12 @@ func (p *Pool) ListFingerprints(onlyOwn bool) (list []fingerprint.Target) {
 func (s *settings) isLocalURL(rawURL string) bool {
 	u, err := url.Parse(rawURL)
 	isInProcess := err == nil && s.cfg.IsPrivate != nil && s.cfg.IsPrivate(u.Host)
-	return isInProcess || fingerprint.IsLoopback(rawURL)
+	return isInProcess || duplicates.IsLoopback(rawURL)
 }
 
 // loadFingerprints returns the fingerprints of t. During a scrape it returns the previous result, so that
 // a blocked sink cannot block the status.
-func (t *target) loadFingerprints() []fingerprint.Fingerprint {
+func (t *target) loadFingerprints() []duplicates.Fingerprint {
 	if t.mu.TryLock() {
 		defer t.mu.Unlock()
 		t.fingerprints.Store(new(t.cache.ListFingerprints()))

@@ -4,12 +4,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/fleet/ownership"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/ownership"
+	"github.com/divvy-collector/divvy/cluster/schedule"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -35,8 +35,8 @@ type handoverConfig struct {
 	poolMu *sync.Mutex
 	tasks  *taskGroup
 	active *activeTargets
-	outbox *post.Outbox
-	walks  chan *walk.Walk
+	outbox *batcher.Outbox
+	walks  chan *scrapecache.Walk
 
 	settings  func() *settings      // returns the current ones; needs poolMu
 	sink      func() telemetry.Sink // returns the current one; locks poolMu
@@ -152,7 +152,7 @@ func (h *handovers) applyLocked(t *target, s handover.Step[noState]) {
 	req := staleRequest{set: h.settings(), t: t, id: t.id, at: s.At.UnixMilli()}
 	switch s.Do {
 	case handover.Wait:
-		t.hold = &walk.Hold{}
+		t.hold = &scrapecache.Hold{}
 	case handover.Finish:
 		t.returned = true
 		if s.Peer != "" {
@@ -191,7 +191,7 @@ func (h *handovers) deleteLocked(t *target) {
 // reportScrapeLocked adds a scrape to the history of its target and responds to the queries that
 // waited for it. After a move it reports the first result to the previous owner. The caller must
 // hold poolMu.
-func (h *handovers) reportScrapeLocked(j *job, r *walk.Result) {
+func (h *handovers) reportScrapeLocked(j *job, r *scrapecache.Result) {
 	t := j.t
 	if r.Kept {
 		t.lastPage = j.lastPage

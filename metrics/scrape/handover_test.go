@@ -14,9 +14,9 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -392,7 +392,7 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 			time.Sleep(interval)
 			p := c.node(c.nextOwner("h0:80"))
 			before := len(c.points("h0:80", "up"))
-			var walks []*walk.Walk
+			var walks []*scrapecache.Walk
 			for range cap(p.pool.commons.walks) { // blocks the processing of all pages
 				walks = append(walks, <-p.pool.commons.walks)
 			}
@@ -457,7 +457,7 @@ func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 		r.pool.SetTargets(twins)
 		r.nextInterval()
 		p := r.pool
-		var walks []*walk.Walk
+		var walks []*scrapecache.Walk
 		for range cap(p.commons.walks) { // so that all begin before one is done
 			walks = append(walks, <-p.commons.walks)
 		}
@@ -518,7 +518,7 @@ func TestStarvedNodeSkipsTheScrapesThatTheNewOwnerHasOvertaken(t *testing.T) {
 			lastSlot := owner.NextSlot(key, interval, time.Now().Round(0))
 			before := len(c.points("h0:80", "up"))
 
-			var walks []*walk.Walk
+			var walks []*scrapecache.Walk
 			pool := c.node(name).pool
 			for range cap(pool.commons.walks) { // blocks the processing of all pages
 				walks = append(walks, <-pool.commons.walks)

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 // gzipZeros returns size zero bytes, compressed.
@@ -37,7 +37,7 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 	f := func(name, reason string, h http.HandlerFunc) {
 		t.Run(name, func(t *testing.T) {
 			cfg := defaultConfig()
-			cfg.Limits = walk.Limits{BodyBytes: 1 << 20, Samples: 1000}
+			cfg.Limits = scrapecache.Limits{BodyBytes: 1 << 20, Samples: 1000}
 			runPool(t, cfg, func(r *runningPool) {
 				r.serveText("good:80", "x 1\n")
 				r.serve("a:80", h)

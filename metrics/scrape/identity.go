@@ -14,14 +14,14 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
-	"github.com/divvy-collector/divvy/internal/telemetry/scrapeurl"
-	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
-	"github.com/divvy-collector/divvy/local/text"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/base/charset"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/scrapeurl"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // Labels of a target that control how its histograms are ingested.
@@ -35,7 +35,7 @@ const (
 // immutable; a configuration change creates a new one for the same target, which keeps its key and
 // its scrape cache.
 type identity struct {
-	walk.Target // Labels are the public ones, Scope is job/instance
+	scrapecache.Target // Labels are the public ones, Scope is job/instance
 
 	key         owner.Key
 	foreign     owner.Key // the key on nodes of other software; zero: the same as key
@@ -136,7 +136,7 @@ func validateAddress(addr string) error {
 	}
 
 	host := addr[strings.LastIndexByte(addr, '@')+1:]
-	if lookAlike := text.FindLookAlikeIn(host); lookAlike != "" {
+	if lookAlike := charset.FindLookAlikeIn(host); lookAlike != "" {
 		return fmt.Errorf("__address__ has %s", lookAlike)
 	}
 	return nil

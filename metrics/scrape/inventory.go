@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
 // An inventory holds the discovered targets of a pool and the data that is derived from them alone,

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/schedule"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -41,12 +41,12 @@ type job struct {
 	connCutoff time.Time // an older connection is not used; zero: any is
 	renew      bool      // net/http may have a connection from before connCutoff
 
-	isNew         bool       // the target was just discovered, and has not moved here
-	isAdded       bool       // see walk.Visit.IsAdded
-	caughtUp      bool       // the slot became ours after it had passed
-	previousOwner string     // live node that scraped the target before this one; empty: none
-	hold          *walk.Hold // holds back the appended samples; may be nil
-	returned      bool       // other nodes have scraped the target since this node last did
+	isNew         bool              // the target was just discovered, and has not moved here
+	isAdded       bool              // see scrapecache.Visit.IsAdded
+	caughtUp      bool              // the slot became ours after it had passed
+	previousOwner string            // live node that scraped the target before this one; empty: none
+	hold          *scrapecache.Hold // holds back the appended samples; may be nil
+	returned      bool              // other nodes have scraped the target since this node last did
 
 	// The target returns from a move that no node confirmed. This node then marks
 	// the series that have ended, and the former owner does not.

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -39,7 +39,7 @@ type receivedPage struct {
 }
 
 // keepPage stores the page of a successful scrape in j, if a later owner may need it.
-func (j *job) keepPage(v *walk.Visit) {
+func (j *job) keepPage(v *scrapecache.Visit) {
 	canMove := j.set.cfg.SendMessage != nil && j.id.localNode == ""
 	if j.id.keepsLastPage && canMove && v.Page.Encoding == fetch.Plain {
 		j.lastPage = keptPage{lastpage.Encode(v.Page.Body), v.Time}
@@ -142,7 +142,7 @@ func (h *handovers) cacheEndedSeries(req staleRequest, previous, current lastpag
 	}
 
 	sink := &mutedSink{Sink: h.sink(), isMuted: true}
-	result := w.Take(&walk.Visit{
+	result := w.Take(&scrapecache.Visit{
 		Rules:      &req.set.cfg.Rules,
 		Generation: req.set.generation,
 		Target:     &req.id.Target,

@@ -3,8 +3,8 @@ package scrape
 import (
 	"errors"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // maxBackoffSlots is the largest distance, in slots, between two requests to a target that does

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
-	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const mib = 1 << 20
@@ -109,7 +109,7 @@ func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 	longBody := bytes.Repeat([]byte("# "+strings.Repeat("x", 1021)+"\n"), 12<<10)
 	f("series", "", formatPage("a", 50_000), 12)
 	f("empty lines", "", bytes.Repeat([]byte{'\n'}, 200_000), 18)
-	if !long.IsShort(t) {
+	if !testenv.IsShort(t) {
 		f("announced body", "", longBody, 12)
 		f("chunked body", "chunked", longBody, 8) // its end is not known
 		f("compressed body", "gzip", longBody, 12)

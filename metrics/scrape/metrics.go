@@ -3,7 +3,7 @@ package scrape
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // metrics are the pool's own metrics, under the names that existing dashboards use.

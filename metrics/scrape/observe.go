@@ -8,16 +8,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // observeScrape records the outcome of a scrape in the target's recent scrapes, the metrics and the
 // logs.
-func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Result) {
+func (s *settings) observeScrape(t *target, j *job, start time.Time, r scrapecache.Result) {
 	record := status.Scrape{
 		Slot:     j.slot,
 		At:       start.Round(0),
@@ -61,7 +61,7 @@ func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Resu
 
 // countRejected counts rejected samples. It logs the first series once per target, because a faulty
 // exposition repeats with every scrape.
-func (s *settings) countRejected(t *target, j *job, r *walk.Result) {
+func (s *settings) countRejected(t *target, j *job, r *scrapecache.Result) {
 	m := s.metrics
 	m.seriesLimit.Add(float64(r.Limited))
 	m.duplicates.Add(float64(r.Duplicates))
@@ -85,7 +85,7 @@ func (s *settings) countRejected(t *target, j *job, r *walk.Result) {
 
 // countForwarded counts the samples that the sink accepted and the limits that failed the scrape.
 // It logs lost scrapes and cache damage.
-func (s *settings) countForwarded(j *job, r *walk.Result) {
+func (s *settings) countForwarded(j *job, r *scrapecache.Result) {
 	m := s.metrics
 	m.forwarded.Add(float64(r.Forwarded))
 	s.cfg.Flow.Add(r.Forwarded)
@@ -118,7 +118,7 @@ func (s *settings) countForwarded(j *job, r *walk.Result) {
 }
 
 // countSlot counts the slot of a finished scrape as served or missed.
-func (s *settings) countSlot(j *job, r *walk.Result) {
+func (s *settings) countSlot(j *job, r *scrapecache.Result) {
 	m := s.metrics
 	if !r.Kept {
 		m.slotsMissed.Inc()

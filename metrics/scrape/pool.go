@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
+	"github.com/divvy-collector/divvy/cluster/schedule"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -24,7 +24,7 @@ import (
 type Pool struct {
 	commons   *Commons
 	clock     *schedule.Clock
-	outbox    *post.Outbox
+	outbox    *batcher.Outbox
 	tasks     taskGroup
 	scraper   *scraper
 	handovers *handovers
@@ -242,7 +242,7 @@ func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 }
 
 // finishScrape counts the slot of a scrape and records its result.
-func (p *Pool) finishScrape(j *job, r walk.Result) {
+func (p *Pool) finishScrape(j *job, r scrapecache.Result) {
 	j.set.countSlot(j, &r)
 
 	p.mu.Lock()
@@ -261,7 +261,7 @@ func (p *Pool) ReceiveMessage(from string, payload []byte) {
 		return
 	}
 
-	messages := post.Decode(log, from, payload)
+	messages := batcher.Decode(log, from, payload)
 	p.clock.Align(handover.FindScheduled(messages))
 	p.handleMessages(from, messages)
 	p.commons.answerQueries(from, messages)

@@ -8,16 +8,16 @@ import (
 
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/probe"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/reachability"
 )
 
 // NewProbe returns the settings with which a target is fetched, or nil if the pool does not list
 // it or only this node can reach it.
-func (p *Pool) NewProbe(key owner.Key) *probe.Target {
+func (p *Pool) NewProbe(key owner.Key) *reachability.Target {
 	set, id := p.findIdentity(key)
 	if id == nil || id.localNode != "" {
 		return nil
@@ -37,9 +37,9 @@ func (p *Pool) findIdentity(key owner.Key) (*settings, *identity) {
 	return p.set, e.buildIdentity(p.set)
 }
 
-func (s *settings) newProbe(id *identity) *probe.Target {
+func (s *settings) newProbe(id *identity) *reachability.Target {
 	proxy := s.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
-	return &probe.Target{
+	return &reachability.Target{
 		URL:     id.url,
 		Header:  http.Header{"Accept": s.accept, "User-Agent": {userAgent}},
 		Timeout: id.Timeout,
@@ -61,7 +61,7 @@ func (p *Pool) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetr
 		return nil, err
 	}
 
-	visit := walk.Visit{Rules: &set.cfg.Rules, Target: &id.Target}
+	visit := scrapecache.Visit{Rules: &set.cfg.Rules, Target: &id.Target}
 	visit.Page.ContentType = contentType
 	return visit.ListSeries(body), nil
 }

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A scrapeHistory summarises the scrapes of a target on this node, for responses to the
@@ -86,7 +86,7 @@ func (p *Pool) answerQueries(from string, queries []handover.Message) []handover
 
 // tryAnswerQuery responds to a query, or defers it until the pending scrape of t ends. It returns
 // false if t was not scraped since the query's slot. The caller must hold the pool's mu.
-func (t *target) tryAnswerQuery(outbox *post.Outbox, from string, q handover.Message) bool {
+func (t *target) tryAnswerQuery(outbox *batcher.Outbox, from string, q handover.Message) bool {
 	if t.pendingScrapes > 0 {
 		t.queries = slices.DeleteFunc(t.queries, func(d deferredQuery) bool { return d.from == from })
 		t.queries = append(t.queries, deferredQuery{from: from, query: q})
@@ -103,7 +103,7 @@ func (t *target) tryAnswerQuery(outbox *post.Outbox, from string, q handover.Mes
 
 // answerDeferredQueries responds to the queries that waited for a scrape of t. The caller must hold
 // the pool's mu.
-func (t *target) answerDeferredQueries(outbox *post.Outbox) {
+func (t *target) answerDeferredQueries(outbox *batcher.Outbox) {
 	for _, d := range t.queries {
 		outbox.Send(d.from, t.history.buildResponse(d.query))
 	}

@@ -6,9 +6,9 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/httpauth"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 

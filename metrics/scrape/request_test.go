@@ -17,7 +17,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 // startHTTPS scrapes a real server until the test ends. The result waits for a sample with a text.

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 // A scraper performs the jobs of a pool. It fetches each page with package fetch (request.go) or
@@ -18,7 +18,7 @@ type scraper struct {
 	createdAt time.Time
 	tasks     *taskGroup
 	commons   *Commons
-	finish    func(*job, walk.Result) // called once for each job, without poolMu
+	finish    func(*job, scrapecache.Result) // called once for each job, without poolMu
 
 	loop *fetch.Loop                // set by Commons.addPool
 	tls  atomic.Pointer[tls.Config] // of its connections in loop
@@ -54,7 +54,7 @@ func (s *scraper) startLocked(j *job) {
 
 // scrapeWithNetHTTP scrapes the target and appends the samples in one batch. It occupies a
 // goroutine and a buffer while it waits for the target.
-func (s *scraper) scrapeWithNetHTTP(j *job) walk.Result {
+func (s *scraper) scrapeWithNetHTTP(j *job) scrapecache.Result {
 	var pg fetch.Page
 	if j.err == nil {
 		ctx, cancel := context.WithDeadline(context.Background(), j.start.Add(j.id.Timeout))
@@ -68,7 +68,7 @@ func (s *scraper) scrapeWithNetHTTP(j *job) walk.Result {
 // appendPage turns a page, or the error of its fetch, into a batch for the sink. It needs a walk,
 // of which there is one per processor, so its memory does not grow with the number of simultaneous
 // responses.
-func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
+func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
 	t := j.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,14 +77,14 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
 	w := <-s.commons.walks // limits concurrency to the number of processors
 	defer func() { s.commons.walks <- w }()
 	if j.isOvertaken(time.Now()) {
-		return walk.Result{Err: errOverdue}
+		return scrapecache.Result{Err: errOverdue}
 	}
 	if start := time.Now(); start.Sub(j.scheduledAt) > lateScrape {
 		defer func() { s.commons.yielder.yieldAfter(time.Since(start), time.Sleep) }()
 	}
 
 	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
-	visit := walk.Visit{
+	visit := scrapecache.Visit{
 		Rules:      &j.set.cfg.Rules,
 		Generation: j.set.generation,
 		Target:     &j.id.Target,
@@ -107,14 +107,14 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
 		}
 	}
 
-	var r walk.Result
+	var r scrapecache.Result
 	panicErr := s.tasks.Supervisor().Call(func() error {
 		r = w.Take(&visit)
 		return nil
 	})
 	if panicErr != nil {
 		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.
-		w = walk.New(s.commons.seed)
+		w = scrapecache.New(s.commons.seed)
 		visit.Page = fetch.Page{}
 		visit.Err = panicErr
 		r = w.Take(&visit)

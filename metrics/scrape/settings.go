@@ -12,9 +12,9 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 // settings are a Config with the values derived from it. The struct is immutable, but the objects
@@ -154,7 +154,7 @@ type seriesConfig struct {
 
 	Fallback       Protocol
 	EscapingScheme model.EscapingScheme
-	Rules          walk.Rules // of its limits, only BucketFactor
+	Rules          scrapecache.Rules // of its limits, only BucketFactor
 
 	NativeHistograms  bool
 	ClassicHistograms bool
@@ -163,7 +163,7 @@ type seriesConfig struct {
 
 func newSeriesConfig(cfg *Config) seriesConfig {
 	rules := cfg.Rules
-	rules.Limits = walk.Limits{BucketFactor: cfg.Limits.BucketFactor}
+	rules.Limits = scrapecache.Limits{BucketFactor: cfg.Limits.BucketFactor}
 
 	return seriesConfig{
 		JobName:           cfg.JobName,

@@ -1,7 +1,7 @@
 package scrape
 
 import (
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -33,7 +33,7 @@ func (c *Commons) markStale(p *Pool, req staleRequest) {
 	w := <-c.walks
 	defer func() { c.walks <- w }()
 
-	n, err := w.End(&t.cache, walk.Ending{Target: &req.id.Target, At: req.at, Reports: req.reports, GoesOn: continued})
+	n, err := w.End(&t.cache, scrapecache.Ending{Target: &req.id.Target, At: req.at, Reports: req.reports, GoesOn: continued})
 	if err != nil {
 		req.set.log.Warn("cannot send staleness markers of a target", "target", req.id.Shown, "err", err)
 	}

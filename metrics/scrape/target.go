@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/schedule"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -20,14 +20,14 @@ type target struct {
 	activated      time.Time
 	lastRemoved    time.Time // of an earlier target with the same URL; it never changes
 	custody        handover.Custody[noState]
-	served         time.Time     // the last slot that was served here
-	returned       bool          // slots since then were another node's
-	isAdded        bool          // see walk.Visit.IsAdded
-	hold           *walk.Hold    // holds back scraped samples; may be nil
-	pendingScrapes int           // running or waiting
-	lastTask       chan struct{} // closed when the latest task is done; nil: there was none
-	failed         int64         // when a scrape failed last, Unix ns; 0: never
-	unusual        *identity     // the identity that package fetch cannot scrape, if any
+	served         time.Time         // the last slot that was served here
+	returned       bool              // slots since then were another node's
+	isAdded        bool              // see scrapecache.Visit.IsAdded
+	hold           *scrapecache.Hold // holds back scraped samples; may be nil
+	pendingScrapes int               // running or waiting
+	lastTask       chan struct{}     // closed when the latest task is done; nil: there was none
+	failed         int64             // when a scrape failed last, Unix ns; 0: never
+	unusual        *identity         // the identity that package fetch cannot scrape, if any
 
 	move      *pendingMove    // nil: the target has not moved, or the move is confirmed
 	confirmed bool            // another node has scraped the target since this node last did
@@ -42,9 +42,9 @@ type target struct {
 	taskEndedAt atomic.Int64 // end of the latest task, Unix ns; the task has appended its samples by then
 
 	mu    sync.Mutex // held while a page is processed; guards cache
-	cache walk.Memory
+	cache scrapecache.Memory
 
-	fingerprints atomic.Pointer[[]fingerprint.Fingerprint] // see loadFingerprints
+	fingerprints atomic.Pointer[[]duplicates.Fingerprint] // see loadFingerprints
 
 	statusMu  sync.Mutex // guards the fields below
 	lastStart time.Time  // start of the last scrape; zero: never
@@ -63,7 +63,7 @@ func (t *target) isDone() bool {
 	if t.lastTask == nil {
 		return true
 	}
-	return wakeup.IsClosed(t.lastTask)
+	return syncs.IsClosed(t.lastTask)
 }
 
 // finishTask records the end of a task and closes its channel.

@@ -1,6 +1,6 @@
 package scrape
 
-import "github.com/divvy-collector/divvy/internal/runtime/supervise"
+import "github.com/divvy-collector/divvy/base/supervise"
 
 // A taskGroup runs the background work of a pool, which Run waits for. The tasks of one target run
 // one after another.

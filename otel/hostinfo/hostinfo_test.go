@@ -6,7 +6,7 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 )
 
 func TestHostsBeyondTheBudgetAreNotCounted(t *testing.T) {

@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"github.com/divvy-collector/divvy/internal/base/protofield"
+	"github.com/divvy-collector/divvy/base/protofield"
 )
 
 // A fieldType is a scalar type or a message of OTLP.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"unicode/utf8"
 
-	"github.com/divvy-collector/divvy/internal/base/protofield"
+	"github.com/divvy-collector/divvy/base/protofield"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/divvy-collector/divvy/internal/runtime/decodesize"
+	"github.com/divvy-collector/divvy/base/decodesize"
 )
 
 // generateMessage returns a random message of the schema. With faults, one field in so many has

@@ -17,7 +17,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/divvy-collector/divvy/internal/base/protofield"
+	"github.com/divvy-collector/divvy/base/protofield"
 )
 
 // A Signal is a kind of telemetry. Its value is the kind of its records on disk.

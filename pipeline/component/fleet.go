@@ -1,12 +1,12 @@
 package component
 
 import (
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/probe"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/reachability"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Optional interfaces of an Instance that provide cluster status. All of them use only in-memory
@@ -44,7 +44,7 @@ type (
 
 	// A Prober returns the settings with which it fetches a target, or nil for an unknown key.
 	Prober interface {
-		NewProbe(key owner.Key) *probe.Target
+		NewProbe(key owner.Key) *reachability.Target
 	}
 
 	// A Weigher reports the load that its targets or logs put on this node. It lists the targets

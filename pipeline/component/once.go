@@ -1,16 +1,16 @@
 package component
 
 import (
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/once"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/singleton"
 )
 
 // Once returns the configuration for tasks that must run on only one node. If clustered is false,
 // this node runs all of them. The instance must forward the messages from ReceiveMessage to its
-// once.Tasks.
-func (e Env) Once(clustered bool) once.Config {
-	c := once.Config{
+// singleton.Tasks.
+func (e Env) Once(clustered bool) singleton.Config {
+	c := singleton.Config{
 		Self:        e.Self,
 		View:        e.View,
 		Lease:       e.Lease,

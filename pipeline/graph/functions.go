@@ -7,7 +7,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/vm"
 
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // ownFunctions replace parts of the standard library.
@@ -39,7 +39,7 @@ type decodeFunc = func(source string) (any, error)
 func explainErrors(decode decodeFunc, isYAML bool) decodeFunc {
 	return func(source string) (any, error) {
 		value, err := decode(source)
-		return value, text.ExplainError([]byte(source), isYAML, err)
+		return value, charset.ExplainError([]byte(source), isYAML, err)
 	}
 }
 

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // didYouMean returns "; did you mean "x"?" for the candidate nearest to name, or the empty string if
 // none is near. It first names a letter that looks like a Latin one.
 func didYouMean(name string, candidates []string) (hint string) {
-	if letter := text.DescribeForeignLetter(name); letter != "" {
+	if letter := charset.DescribeForeignLetter(name); letter != "" {
 		hint = "; it has " + letter
 	}
 	if best := findNearest(name, candidates); best != "" {

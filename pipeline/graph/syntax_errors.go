@@ -15,7 +15,7 @@ import (
 	"github.com/grafana/alloy/syntax/scanner"
 	"github.com/grafana/alloy/syntax/token"
 
-	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // maxSyntaxErrors limits the number of syntax errors reported for one file.
@@ -129,7 +129,7 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 			s.message = fmt.Sprintf(`%c is not a valid quote; write straight quotes: "…"`, r)
 		} else if r == ';' {
 			s.message = "remove the semicolon; an argument ends with its line"
-		} else if what := text.DescribeLookAlike(r); what != "" {
+		} else if what := charset.DescribeLookAlike(r); what != "" {
 			s.message = "this is " + what
 		}
 	case t.endsInString(at):

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/limit"
+	"github.com/divvy-collector/divvy/deliver/limit"
 )
 
 // ingest422Retries is the minimum number of retries after status 422 from /ingest, which a server

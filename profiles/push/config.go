@@ -12,10 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // Config configures a Writer. Update ignores the fields after Endpoints.

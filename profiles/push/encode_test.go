@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/profiles"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // The message is byte-identical to the output of the API's generated code.

@@ -5,14 +5,14 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/profiles"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 // recordFingerprints adds the fingerprints of p to the recorder of ctx, if it has one.
 func (w *Writer) recordFingerprints(ctx context.Context, p profiles.Profile) {
-	recorder := fingerprint.FindRecorder(ctx)
+	recorder := duplicates.FindRecorder(ctx)
 	if recorder == nil {
 		return
 	}
@@ -20,7 +20,7 @@ func (w *Writer) recordFingerprints(ctx context.Context, p profiles.Profile) {
 	series := labels.StableHash(finaliseLabels(p.Labels, *w.external.Load()))
 	for _, e := range w.set.Handlers() {
 		c := e.config.Load()
-		receiver := fingerprint.NewReceiver(c.URL, c.Headers, writer.FindUsername(c.HTTP))
-		recorder.List = append(recorder.List, fingerprint.Fingerprint{Receiver: receiver, Series: series})
+		receiver := duplicates.NewReceiver(c.URL, c.Headers, writer.FindUsername(c.HTTP))
+		recorder.List = append(recorder.List, duplicates.Fingerprint{Receiver: receiver, Series: series})
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/deliver/writer"
 )
 
 // metrics holds the metrics of a Writer, under the names that existing dashboards use where

@@ -16,10 +16,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
-	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/profiles"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // A fixture is a running Writer and its server. It must be used in a synctest bubble.
 type fixture struct {
 	*Writer
-	*profileserver.Server
+	*pyroscope.Server
 	t    *testing.T
 	cfg  Config
 	http *http.Server
@@ -37,8 +37,8 @@ type fixture struct {
 // newFixture runs a Writer with one endpoint, changed by edit.
 func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	t.Helper()
-	net := memnet.New()
-	fx := &fixture{t: t, Server: profileserver.New()}
+	net := testnet.New()
+	fx := &fixture{t: t, Server: pyroscope.New()}
 	fx.http = &http.Server{Handler: fx.Server}
 	listener := net.Listen("10.0.0.1:80")
 	go func() { _ = fx.http.Serve(listener) }()

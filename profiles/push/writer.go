@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/base/ownmetrics"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/profiles"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // A Writer is a profiles.Sink that sends profiles to the endpoints of its Config. It is safe for

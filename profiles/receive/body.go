@@ -11,8 +11,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/divvy-collector/divvy/internal/runtime/decodesize"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/decodesize"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // readBody returns the body of a request, decompressed if its Content-Encoding is gzip.

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/base/memory/memorytest"
 )
 
 func TestRequestsBeyondALimitAreRejected(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	generic "github.com/divvy-collector/divvy/internal/base/cache"
+	generic "github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

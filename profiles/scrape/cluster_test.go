@@ -19,11 +19,11 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 const (
@@ -126,7 +126,7 @@ type receivedProfile struct {
 // A testCluster is a set of pools that scrape the same processes. The test sets their Views.
 type testCluster struct {
 	t         *testing.T
-	net       *memnet.Net
+	net       *testnet.Net
 	hosts     []string
 	processes map[string]*process
 	nodes     map[string]*testNode // running nodes
@@ -206,7 +206,7 @@ func runClusterWith(t *testing.T, n int, configure func(*Config), f func(tc *tes
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		tc := &testCluster{
-			t: t, net: memnet.New(), processes: map[string]*process{}, nodes: map[string]*testNode{},
+			t: t, net: testnet.New(), processes: map[string]*process{}, nodes: map[string]*testNode{},
 			members: map[string]owner.Member{}, dead: map[string]bool{}, configure: configure,
 		}
 		for i := range n {

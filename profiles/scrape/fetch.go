@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // fetchProfile requests a profile and returns the response body, which the caller must return to

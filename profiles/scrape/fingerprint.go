@@ -1,11 +1,11 @@
 package scrape
 
 import (
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 // ListFingerprints returns each target with the fingerprints of its first profile type that is sent.
-func (p *Pool) ListFingerprints() (list []fingerprint.Target) {
+func (p *Pool) ListFingerprints() (list []duplicates.Target) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -13,7 +13,7 @@ func (p *Pool) ListFingerprints() (list []fingerprint.Target) {
 		t := p.targets[key]
 		for _, s := range t.sources {
 			if last := s.fingerprints.Load(); last != nil && len(*last) > 0 {
-				list = append(list, fingerprint.Target{Key: uint64(key), IsLocal: fingerprint.IsLoopback(t.id.url), Fingerprints: *last})
+				list = append(list, duplicates.Target{Key: uint64(key), IsLocal: duplicates.IsLoopback(t.id.url), Fingerprints: *last})
 				break
 			}
 		}

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/internal/fleet/ownership"
-	"github.com/divvy-collector/divvy/profiles/scrape/wire"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
+	"github.com/divvy-collector/divvy/cluster/ownership"
+	"github.com/divvy-collector/divvy/profiles/scrape/pprofdelta"
 )
 
 // A handoverItem is the unit of a handover: one source of a target.
@@ -39,7 +39,7 @@ func (p *Pool) newDriver(cfg Config) *ownership.Driver[handoverItem, deltaState]
 
 func decodeDeltaState(m handover.Message) (deltaState, error) {
 	// The state aliases the payload of many messages, which the baseline would otherwise keep in memory.
-	base, err := wire.ParseBaseline(bytes.Clone(m.State))
+	base, err := pprofdelta.ParseBaseline(bytes.Clone(m.State))
 	return deltaState{base: base, gapComment: m.Remark}, err
 }
 
@@ -121,7 +121,7 @@ func (p *Pool) ReceiveMessage(from string, message []byte) {
 		return
 	}
 
-	messages := post.Decode(p.set.log, from, message)
+	messages := batcher.Decode(p.set.log, from, message)
 	p.clock.Align(handover.FindScheduled(messages))
 	p.driveLocked(func() {
 		for _, m := range messages {

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 func TestStableClusterScrapesEveryProfileOnce(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/profiles"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 var (
@@ -212,8 +212,8 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 // appendProfile appends a profile to the sink. Shutdown does not cancel the call, because sinks
 // stop after the pool.
 func (p *Pool) appendProfile(j *job, raw []byte) error {
-	var recorder fingerprint.Recorder
-	ctx := fingerprint.WithRecorder(context.WithoutCancel(p.requestCtx), &recorder)
+	var recorder duplicates.Recorder
+	ctx := duplicates.WithRecorder(context.WithoutCancel(p.requestCtx), &recorder)
 
 	start := time.Now()
 	err := j.sink.Append(ctx, []profiles.Profile{{

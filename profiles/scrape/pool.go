@@ -9,14 +9,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/base/wakeup"
-	"github.com/divvy-collector/divvy/internal/fleet/ownership"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
-	"github.com/divvy-collector/divvy/internal/runtime/lasting"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/cluster/handover/batcher"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/ownership"
+	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -31,7 +31,7 @@ type Pool struct {
 	clock          *schedule.Clock
 	workspaces     chan *workspace // one per processor
 	wg             supervise.Group
-	outbox         *post.Outbox
+	outbox         *batcher.Outbox
 	requestCtx     context.Context // parent of every request; cancelled when draining ends
 	cancelRequests context.CancelFunc
 	stopping       chan struct{} // closed when the pool stops serving slots
@@ -74,7 +74,7 @@ func New(cfg Config) (*Pool, error) {
 		set:      set,
 		sink:     profiles.Fanout(nil),
 		targets:  map[owner.Key]*target{},
-		outbox:   post.New(cfg.SendMessage),
+		outbox:   batcher.New(cfg.SendMessage),
 		stopping: make(chan struct{}),
 	}
 	p.driver = p.newDriver(cfg)
@@ -391,4 +391,4 @@ func (p *Pool) startNextLocked(s *profileSource) {
 }
 
 // isStopping reports whether the pool has stopped serving slots.
-func (p *Pool) isStopping() bool { return wakeup.IsClosed(p.stopping) }
+func (p *Pool) isStopping() bool { return syncs.IsClosed(p.stopping) }

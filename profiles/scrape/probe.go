@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/telemetry/reachability"
 )
 
 // NewProbe returns the settings with which the shortest profile of a target is fetched, or nil if
 // the pool does not list the target.
-func (p *Pool) NewProbe(key owner.Key) *probe.Target {
+func (p *Pool) NewProbe(key owner.Key) *reachability.Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -24,7 +24,7 @@ func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	cfg := &p.set.cfg
 	r := slices.MinFunc(t.id.requests, func(a, b *profileRequest) int { return cmp.Compare(a.seconds, b.seconds) })
 	proxy := cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
-	return &probe.Target{
+	return &reachability.Target{
 		URL:        r.urlWithSeconds(min(r.seconds, 1)),
 		Header:     http.Header{"User-Agent": {userAgent}},
 		Timeout:    cfg.Timeout + time.Second,

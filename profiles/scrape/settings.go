@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"reflect"
 
-	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // poolSettings holds a Config and the objects derived from it. The struct is immutable, but the

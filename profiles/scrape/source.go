@@ -3,15 +3,15 @@ package scrape
 import (
 	"sync/atomic"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
-	"github.com/divvy-collector/divvy/profiles/scrape/wire"
+	"github.com/divvy-collector/divvy/cluster/handover"
+	"github.com/divvy-collector/divvy/profiles/scrape/pprofdelta"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 // A profileSource holds the state of one profile type of one target. It is guarded by the pool's
 // mu.
 type profileSource struct {
-	fingerprints atomic.Pointer[[]fingerprint.Fingerprint] // of the last profile
+	fingerprints atomic.Pointer[[]duplicates.Fingerprint] // of the last profile
 
 	req     *profileRequest
 	busy    bool // a request is in flight, or its delta is being processed
@@ -28,7 +28,7 @@ type profileSource struct {
 // A deltaState is the input for the next delta of a series: the baseline of the previous profile,
 // and a comment about any gap before it.
 type deltaState struct {
-	base       wire.Baseline // nil: there is none
+	base       pprofdelta.Baseline // nil: there is none
 	gapComment string
 }
 

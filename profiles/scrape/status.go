@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )

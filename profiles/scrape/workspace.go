@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/divvy-collector/divvy/profiles/scrape/wire"
+	"github.com/divvy-collector/divvy/profiles/scrape/pprofdelta"
 )
 
 // A workspace holds the buffers for processing one profile. There is one per processor, which
@@ -19,7 +19,7 @@ type workspace struct {
 	gzip         *gzip.Reader // nil: not needed yet
 	buffered     *bufio.Reader
 	decompressed bytes.Buffer
-	differ       wire.Differ
+	differ       pprofdelta.Differ
 	compressed   bytes.Buffer
 	compressor   *gzip.Writer
 }
@@ -69,12 +69,12 @@ func (w *workspace) checkProfile(raw []byte, limit int64) (samples, size int, er
 		return 0, 0, err
 	}
 	w.buffered.Reset(r)
-	return wire.Check(w.buffered)
+	return pprofdelta.Check(w.buffered)
 }
 
 // diffProfile computes the delta of raw. Its Profile is compressed, and valid until the workspace
 // is used again.
-func (w *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opts diffOptions) (delta wire.Delta, size int, err error) {
+func (w *workspace) diffProfile(raw []byte, limit int64, base pprofdelta.Baseline, opts diffOptions) (delta pprofdelta.Delta, size int, err error) {
 	r, err := w.openProfile(raw, limit)
 	if err != nil {
 		return delta, 0, err
@@ -99,7 +99,7 @@ func (w *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opt
 	return delta, size, nil
 }
 
-// diffOptions holds arguments of wire.Differ.Diff.
+// diffOptions holds arguments of pprofdelta.Differ.Diff.
 type diffOptions struct {
 	counters []string
 	comment  string

@@ -3,7 +3,7 @@ package status
 import (
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // MaxNamedFailures is the number of tenants that FailingTenants names.

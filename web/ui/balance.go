@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Accounts is a Fleet that adds up the balances and the volume of all nodes.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 func TestEndpointHashIsShownOnlyForASharedURL(t *testing.T) {

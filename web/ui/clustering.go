@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // clusteringView is the model of /clustering: coverage, nodes, load distribution and events.
@@ -147,7 +147,7 @@ func newQuorumView(q report.Quorum, now time.Time) quorumView {
 	case q.Deadline.IsZero():
 		return quorumView{"bad", fmt.Sprintf("%s. No node scrapes until %d do.", serving, q.Needed)}
 	default:
-		deadline := human.Clock(now, q.Deadline)
+		deadline := humanize.Clock(now, q.Deadline)
 		return quorumView{"bad", fmt.Sprintf("%s. No node scrapes until %d do, or until %s.", serving, q.Needed, deadline)}
 	}
 }
@@ -197,17 +197,17 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 		parts = append(parts, fmt.Sprintf("the pods of %s scraped by nobody", plural(c.UnlistedHosts, "host")))
 	}
 	if c.Unowned > 0 {
-		unowned := human.Count(int64(c.Unowned))
+		unowned := humanize.Count(int64(c.Unowned))
 		parts = append(parts, fmt.Sprintf("%s of %s scraped by nobody", unowned, plural(c.Targets, "target")))
 	}
 	if c.Multiple > 0 {
-		parts = append(parts, fmt.Sprintf("%s scraped more than once", human.Count(int64(c.Multiple))))
+		parts = append(parts, fmt.Sprintf("%s scraped more than once", humanize.Count(int64(c.Multiple))))
 	}
 	if len(c.Disagree) > 0 {
 		text := joinNames(c.Disagree) +
 			words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
 		if !c.Since.IsZero() {
-			text += " since " + human.Clock(now, c.Since)
+			text += " since " + humanize.Clock(now, c.Since)
 		}
 		parts = append(parts, text)
 	}
@@ -234,7 +234,7 @@ func driftViews(f report.Fleet) []driftView {
 	for _, d := range f.Drift {
 		text := fmt.Sprintf("%s %s another configuration than %s since %s.",
 			joinNames(d.Nodes), words.Verb(len(d.Nodes), "runs", "run"),
-			cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))
+			cmp.Or(d.ComparedWith, "most nodes"), humanize.Clock(f.At, d.Since))
 		views = append(views, driftView{d, text})
 	}
 	return views
@@ -351,7 +351,7 @@ func addDeadNodes(views []nodeView, f report.Fleet) []nodeView {
 		views = slices.DeleteFunc(views, func(v nodeView) bool { return v.Name == death.Node })
 		views = append(views, nodeView{
 			Name:        death.Node,
-			Silent:      "since " + human.Clock(f.At, death.At),
+			Silent:      "since " + humanize.Clock(f.At, death.At),
 			Tone:        "bad",
 			Description: "dead",
 		})
@@ -366,13 +366,13 @@ func nodeState(n report.Node, now time.Time) (tone, text string) {
 		if n.Until.IsZero() {
 			return "good", "serving"
 		}
-		return "busy", "leaving " + human.Ago(now, n.Until)
+		return "busy", "leaving " + humanize.Ago(now, n.Until)
 	case "joining":
-		return "busy", "joins " + human.Ago(now, n.From)
+		return "busy", "joins " + humanize.Ago(now, n.From)
 	case "leaving":
-		return "busy", "leaves " + human.Ago(now, n.Until)
+		return "busy", "leaves " + humanize.Ago(now, n.Until)
 	case "stepping-aside":
-		return "bad", "steps aside " + human.Ago(now, n.AsideAt)
+		return "bad", "steps aside " + humanize.Ago(now, n.AsideAt)
 	case "aside":
 		return "bad", "stands aside"
 	case "left", "viewing":
@@ -467,18 +467,18 @@ func (c clockView) Description() string {
 	case c.Off.Abs() < time.Millisecond:
 		return "±0"
 	case c.Off < 0:
-		return human.Span(c.Off)
+		return humanize.Span(c.Off)
 	default:
-		return "+" + human.Span(c.Off)
+		return "+" + humanize.Span(c.Off)
 	}
 }
 
 // describeSkew formats a clock offset, such as "3 s behind".
 func describeSkew(d time.Duration) string {
 	if d < 0 {
-		return human.Span(-d) + " behind"
+		return humanize.Span(-d) + " behind"
 	}
-	return human.Span(d) + " ahead"
+	return humanize.Span(d) + " ahead"
 }
 
 // fromSeconds returns a number of seconds as a duration.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/balance"
+	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/cluster/balance"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // A balanceView describes how evenly the load is distributed, and how to improve that.
@@ -100,7 +100,7 @@ func describeHeavyTarget(g balance.Heavy) string {
 	var subject, remedy string
 	switch g.Unit {
 	case "":
-		subject = fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, human.Short(float64(g.Series)))
+		subject = fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, humanize.Short(float64(g.Series)))
 		remedy = "Drop series at the source, split the target by parameters"
 	case status.Lines:
 		subject = fmt.Sprintf("%s on %s costs", capitalise(g.URL), g.Node)
@@ -119,7 +119,7 @@ func describeMemoryShortage(s *balance.State) string {
 	switch {
 	case s.Room.Missing > 0:
 		return fmt.Sprintf("There is no room for %s series: run %s of this size, or give the nodes more memory.",
-			human.Short(float64(s.Room.Series)), plural(s.Room.Missing, "more node"))
+			humanize.Short(float64(s.Room.Series)), plural(s.Room.Missing, "more node"))
 	case len(s.Full) > 0:
 		return fmt.Sprintf("%s %s short of memory, and %s no more targets.",
 			joinNames(s.Full), words.Verb(len(s.Full), "is", "are"), words.Verb(len(s.Full), "gets", "get"))

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/balance"
+	"github.com/divvy-collector/divvy/cluster/balance"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 

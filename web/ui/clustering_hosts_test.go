@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/fleet/balance"
+	"github.com/divvy-collector/divvy/cluster/balance"
 )
 
 func TestMovesOfSharedDiscoveryAreCalledHosts(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // maxBars limits the bars of a chart. Beyond it, nodes with medium load are omitted.
@@ -49,10 +49,10 @@ func loadCharts(nodes []report.Node) []barChart {
 
 	return []barChart{
 		newBarChart("Targets", serving, func(n report.Node) float64 { return float64(n.Load.Owned) },
-			func(f float64) string { return human.Count(int64(f + 0.5)) }),
-		newBarChart("Series", serving, func(n report.Node) float64 { return float64(n.Load.Series) }, human.Short),
+			func(f float64) string { return humanize.Count(int64(f + 0.5)) }),
+		newBarChart("Series", serving, func(n report.Node) float64 { return float64(n.Load.Series) }, humanize.Short),
 		newBarChart("Samples per second", serving, func(n report.Node) float64 { return n.Load.SamplesPerSecond },
-			human.Short),
+			humanize.Short),
 	}
 }
 
@@ -74,7 +74,7 @@ func newBarChart(title string, nodes []report.Node, load func(report.Node) float
 
 	for i := range bars {
 		bars[i].Width = toThousandths(bars[i].value, busiest.value)
-		bars[i].Over = human.Percent(bars[i].value/mean - 1)
+		bars[i].Over = humanize.Percent(bars[i].value/mean - 1)
 	}
 
 	return barChart{
@@ -82,7 +82,7 @@ func newBarChart(title string, nodes []report.Node, load func(report.Node) float
 		Total:   text(total),
 		Mean:    text(mean),
 		MeanAt:  toThousandths(mean, busiest.value),
-		Excess:  human.Percent(busiest.value/mean - 1),
+		Excess:  humanize.Percent(busiest.value/mean - 1),
 		Busiest: busiest.Node,
 		Bars:    limitBars(bars),
 	}

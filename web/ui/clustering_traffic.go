@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 const secondsPerMonth = 30 * 24 * 3600
@@ -44,7 +44,7 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 		v.Rows = append(v.Rows, trafficRow{
 			ID:    d.String(),
 			Title: title,
-			Rate:  human.Bytes(int64(rate)) + "/s",
+			Rate:  humanize.Bytes(int64(rate)) + "/s",
 			Share: fmt.Sprintf("%.0f %%", 100*rate/total),
 			Width: int(1000 * rate / total),
 		})
@@ -66,7 +66,7 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 // describeLocality describes the effect of the locality setting, or the traffic that it would save.
 func describeLocality(f report.Fleet, sum report.Traffic) (tone, text string) {
 	wanted := slices.MaxFunc(f.Nodes, func(a, b report.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
-	monthly := human.Bytes(int64(sum.Across * secondsPerMonth))
+	monthly := humanize.Bytes(int64(sum.Across * secondsPerMonth))
 
 	switch {
 	case wanted > f.Locality:

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // toneOrder lists the tones, most urgent first.
@@ -122,17 +122,17 @@ func (e endpointRow) withLosses(problems []report.Problem) endpointRow {
 func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	behind := ""
 	if e.Delay() > 0 {
-		behind = "behind by " + human.Span(e.Delay())
+		behind = "behind by " + humanize.Span(e.Delay())
 	}
 	if !e.FailingSince.IsZero() {
-		behind += " since " + human.Clock(now, e.FailingSince)
+		behind += " since " + humanize.Clock(now, e.FailingSince)
 	}
 
 	switch b := report.ExplainLag("", e); {
 	case b.State == report.BacklogRelayed:
 		return "busy", "delivering through " + b.Peer + "; cannot reach the receiver directly" + formatError(": ", e)
 	case e.Refused:
-		return "bad", "Receiver rejects " + e.Units() + " since " + human.Clock(now, e.FailingSince) +
+		return "bad", "Receiver rejects " + e.Units() + " since " + humanize.Clock(now, e.FailingSince) +
 			"; they are lost: " + e.Err
 	case e.TenantErr != "":
 		return "bad", e.TenantErr
@@ -214,7 +214,7 @@ func (e endpointView) ApartWords() string {
 	}
 
 	text := fmt.Sprintf("%s %s of failing or throttled %s %s on disk for a retry.",
-		human.Count(e.Apart), units, e.ApartGroups(), wait)
+		humanize.Count(e.Apart), units, e.ApartGroups(), wait)
 	if e.FailingSince.IsZero() && !e.Refused {
 		text += " All other " + e.ApartGroups() + " are delivered meanwhile."
 	}

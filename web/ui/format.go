@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/web/highlight"
-	"github.com/divvy-collector/divvy/web/ui/human"
+	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/web/manual/highlight"
 )
 
 func (u *UI) templateFuncs() template.FuncMap {
@@ -24,17 +24,17 @@ func (u *UI) templateFuncs() template.FuncMap {
 		"names": joinNames,
 		"ago":   func(t time.Time) template.HTML { return formatAgo(u.cfg.Now(), t) },
 		"clock": func(t time.Time) template.HTML { return formatClock(u.cfg.Now(), t) },
-		"count": func(n any) string { return human.Count(int64(toFloat(n))) },
-		"short": func(n any) template.HTML { return withTooltip(human.Short(toFloat(n)), formatExact(toFloat(n))) },
+		"count": func(n any) string { return humanize.Count(int64(toFloat(n))) },
+		"short": func(n any) template.HTML { return withTooltip(humanize.Short(toFloat(n)), formatExact(toFloat(n))) },
 		"rate": func(n any) template.HTML {
-			return withTooltip(human.Rate(toFloat(n)), formatExact(toFloat(n))+" a second")
+			return withTooltip(humanize.Rate(toFloat(n)), formatExact(toFloat(n))+" a second")
 		},
 		"bytes": func(n any) template.HTML {
-			return withTooltip(human.Bytes(int64(toFloat(n))), formatExact(toFloat(n))+" bytes")
+			return withTooltip(humanize.Bytes(int64(toFloat(n))), formatExact(toFloat(n))+" bytes")
 		},
-		"span": func(d time.Duration) template.HTML { return withTooltip(human.Span(d), d.String()) },
+		"span": func(d time.Duration) template.HTML { return withTooltip(humanize.Span(d), d.String()) },
 		"lasting": func(t time.Time) template.HTML {
-			return timeElement(t, human.Span(max(0, u.cfg.Now().Sub(t)).Truncate(time.Second)))
+			return timeElement(t, humanize.Span(max(0, u.cfg.Now().Sub(t)).Truncate(time.Second)))
 		},
 		"percent": func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
 		"plural":  plural,
@@ -107,7 +107,7 @@ func formatAgo(now, t time.Time) template.HTML {
 	if t.IsZero() {
 		return `<span class="dim">never</span>`
 	}
-	return timeElement(t, human.Ago(now, t))
+	return timeElement(t, humanize.Ago(now, t))
 }
 
 // formatClock formats t as a time of day, with the date unless it is today.
@@ -115,20 +115,20 @@ func formatClock(now, t time.Time) template.HTML {
 	if t.IsZero() {
 		return `<span class="dim">–</span>`
 	}
-	return timeElement(t, human.Clock(now, t))
+	return timeElement(t, humanize.Clock(now, t))
 }
 
 // timeElement returns a <time> element with the given text, and the full timestamp as its tooltip.
 func timeElement(t time.Time, text string) template.HTML {
 	t = t.UTC()
 	return template.HTML(`<time datetime="` + t.Format(time.RFC3339Nano) + `" title="` +
-		human.Stamp(t) + `">` + text + `</time>`)
+		humanize.Stamp(t) + `">` + text + `</time>`)
 }
 
 // formatExact formats f without abbreviation. Integers get thousands separators.
 func formatExact(f float64) string {
 	if f == math.Trunc(f) && math.Abs(f) < 1e15 {
-		return human.Count(int64(f))
+		return humanize.Count(int64(f))
 	}
 	return strconv.FormatFloat(f, 'g', 6, 64)
 }
@@ -138,7 +138,7 @@ func plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
-	return human.Count(int64(n)) + " " + noun + "s"
+	return humanize.Count(int64(n)) + " " + noun + "s"
 }
 
 // toFloat converts a numeric template argument. Other types yield NaN.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 func FuzzPageRequest(f *testing.F) {

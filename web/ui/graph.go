@@ -10,12 +10,12 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/web/ui/human"
-	"github.com/divvy-collector/divvy/web/ui/layered"
+	"github.com/divvy-collector/divvy/web/ui/graphlayout"
 )
 
 // graphPage shows the components of a module as a graph, and as a list for screen readers.
@@ -151,7 +151,7 @@ func windowOptions(selected, minWindow time.Duration) (list []selectOption) {
 	slices.Sort(spans)
 
 	for _, d := range spans {
-		list = append(list, selectOption{strconv.Itoa(int(d.Seconds())), human.Span(d), d == selected})
+		list = append(list, selectOption{strconv.Itoa(int(d.Seconds())), humanize.Span(d), d == selected})
 	}
 	return list
 }
@@ -224,9 +224,9 @@ func (p graphPage) layOut() graphPage {
 	p.Nodes = slices.Clone(p.Nodes)
 	p.Edges = slices.Clone(p.Edges)
 
-	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // leaves room for the rates between the columns
+	g := graphlayout.Graph{Gap: graphlayout.Size{W: 130, H: 18}} // leaves room for the rates between the columns
 	for _, n := range p.Nodes {
-		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
+		g.Sizes = append(g.Sizes, graphlayout.Size{W: n.W, H: n.H})
 	}
 	for i, e := range p.Edges {
 		g.Edges = append(g.Edges, [2]int{e.from, e.to})
@@ -244,8 +244,8 @@ const maxDrawn = 500
 const margin = 12
 
 // applyLayout lays out g and copies the positions to the nodes and edges of p.
-func (p *graphPage) applyLayout(g layered.Graph) {
-	l := layered.Lay(g)
+func (p *graphPage) applyLayout(g graphlayout.Graph) {
+	l := graphlayout.Lay(g)
 	p.Width = l.Size.W + 2*margin
 	p.Height = l.Size.H + 2*margin
 
@@ -269,7 +269,7 @@ func (p *graphPage) applyLayout(g layered.Graph) {
 }
 
 // curveThrough returns the SVG path of an edge: Bézier curves that are horizontal at each point.
-func curveThrough(points []layered.Point) string {
+func curveThrough(points []graphlayout.Point) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "M%.1f %.1f", points[0].X+margin, points[0].Y+margin)
 	for i := 1; i < len(points); i++ {

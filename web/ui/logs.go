@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // Page sizes of the list of log sources.
@@ -131,7 +131,7 @@ func withSelected(values []string, selected string) []string {
 // stateLink returns the number of sources in a state, as a link that toggles this filter.
 func stateLink(l pageURL, n int, state string) countLink {
 	c := countLink{
-		Text:    human.Count(int64(n)) + " " + state,
+		Text:    humanize.Count(int64(n)) + " " + state,
 		Tone:    stateTone(state),
 		URL:     l.With("state", state),
 		Current: l.Get("state") == state,

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/web/manual"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 const maxManualResults = 50

@@ -19,7 +19,7 @@ import (
 	mdhtml "github.com/yuin/goldmark/v2/renderer/html"
 
 	"github.com/divvy-collector/divvy/docs"
-	"github.com/divvy-collector/divvy/internal/web/manual"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 // listLinks returns the targets of the links and pictures in an HTML text.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 )
 
 // overviewPage is the model of the start page.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // estimateMissing returns a copy of points in which each missing node has the average rates of the

@@ -3,8 +3,8 @@ package ui
 import (
 	"context"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 )
 
 // A SignalReporter is a Fleet that adds up the throughput of each signal over all nodes.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/web/ui/human"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // A plot is a time series chart that the browser draws. Screen readers use its summary.
@@ -73,11 +73,11 @@ func (p plot) Summary() string {
 func (p plot) formatValue(v float64) string {
 	switch p.Unit {
 	case "bytes":
-		return human.Bytes(int64(v))
+		return humanize.Bytes(int64(v))
 	case "seconds":
-		return human.Span(time.Duration(v * float64(time.Second)))
+		return humanize.Span(time.Duration(v * float64(time.Second)))
 	case "rate":
-		return human.Rate(v)
+		return humanize.Rate(v)
 	}
-	return human.Short(v)
+	return humanize.Short(v)
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

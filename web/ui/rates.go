@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // findMinWindow returns the shortest rate window. It covers two scrapes, because samples arrive in
@@ -70,7 +70,7 @@ func formatRateNumber(rate float64) string {
 	if rate > 0 && rate < 0.05 {
 		return "<0.1"
 	}
-	return human.Short(rate)
+	return humanize.Short(rate)
 }
 
 // formatForwarded returns the rates at which a component forwards data.

@@ -11,12 +11,12 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/rules"
+	"github.com/divvy-collector/divvy/try/rules"
+	"github.com/divvy-collector/divvy/try/rules/snippet"
 )
 
 // relabelPage is the model of the Try rules page. It applies rules to labels, and traces a series

@@ -5,10 +5,10 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/rules"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // fillFromComponent puts the rules, stages or statements of c into the form, with an input if the

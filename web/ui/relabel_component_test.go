@@ -8,9 +8,9 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/internal/runtime/trait"
-	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/try/rules/snippet"
 )
 
 func TestStagesAreFilledInWithoutSecrets(t *testing.T) {

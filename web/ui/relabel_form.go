@@ -3,7 +3,7 @@ package ui
 import (
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/web/snippet"
+	"github.com/divvy-collector/divvy/try/rules/snippet"
 )
 
 // A ruleLanguage is a tab of the Try rules page.

@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // targetRows is the page size of the target list.
@@ -156,7 +156,7 @@ func countLinks(l pageURL, c report.Counts) []countLink {
 		}
 
 		cl := countLink{
-			Text:    human.Count(int64(one.n)) + " " + one.text,
+			Text:    humanize.Count(int64(one.n)) + " " + one.text,
 			Tone:    one.tone,
 			URL:     l.With("health", one.health),
 			Current: l.Get("health") == one.health,

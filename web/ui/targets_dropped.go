@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

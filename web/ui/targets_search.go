@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/web/manual"
-	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 // Config configures a UI.

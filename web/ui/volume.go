@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/telemetry/selector"
+	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // A volumePage shows where the series and bytes of the fleet come from.

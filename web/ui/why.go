@@ -5,18 +5,18 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/divvy-collector/divvy/internal/fleet/trail"
+	"github.com/divvy-collector/divvy/fleet/explain"
 )
 
 // A Follower is a Fleet that follows a series or a line through all nodes.
 type Follower interface {
-	Why(context.Context, trail.Query) (trail.Report, error)
+	Why(context.Context, explain.Query) (explain.Report, error)
 }
 
 // whyPage is the model of the page that says why data is missing.
 type whyPage struct {
-	trail.Query
-	trail.Report
+	explain.Query
+	explain.Report
 	Err error
 }
 

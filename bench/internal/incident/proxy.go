@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
 )
 
 // A proxy delays and counts a collector's requests. It passes responses on unchanged.

@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/base/backoff"
 )
 
 // A Receiver is a program that stores samples.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
 
 // MaxPods is the number of addresses in 198.18.0.0/15, the range reserved for benchmarks.

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/stall"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/stall"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/testkit/stall"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/stall"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Steps may be in any order, and an error names the invalid part.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/stall"
+	"github.com/divvy-collector/divvy/testkit/stall"
 )
 
 // An event is an entry of the journal.

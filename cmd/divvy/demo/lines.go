@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/receive"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // lineInterval is the time between two lines of a log.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/stall"
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/stall"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // A nodeExit records when a node was killed or stopped.

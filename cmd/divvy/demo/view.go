@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/stall"
-	"github.com/divvy-collector/divvy/web/ui/human"
+	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/testkit/stall"
 )
 
 // A state is the data of one frame of the demo. Counts are totals since the start, unless they are
@@ -89,16 +89,16 @@ func (s state) formatLine() string {
 func (s state) formatSummary() string {
 	slots := s.served + s.planned.missed + s.crashed.missed
 	text := fmt.Sprintf("%s slots of %d targets in %s: %d missed, %d doubled. %s scrapes: %s delivered, %s late, %s lost.",
-		human.Count(slots), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
-		human.Count(s.scraped), human.Count(s.delivered), human.Count(s.late), human.Count(s.lost))
+		humanize.Count(slots), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
+		humanize.Count(s.scraped), humanize.Count(s.delivered), humanize.Count(s.late), humanize.Count(s.lost))
 	text += "\n" + s.lines.String() + "."
 
 	if s.killed > 0 || s.crashed != (slotErrors{}) {
 		text += fmt.Sprintf("\nBecause of killed nodes: %d slots missed, %d doubled, %s scrapes not delivered.",
-			s.crashed.missed, s.crashed.doubled, human.Count(s.killed))
+			s.crashed.missed, s.crashed.doubled, humanize.Count(s.killed))
 	}
 	if s.lines.gone > 0 {
-		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", human.Count(s.lines.gone))
+		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", humanize.Count(s.lines.gone))
 	}
 	if len(s.stalls) > 0 {
 		text += fmt.Sprintf("\nThis machine stalled for %.1fs, because it was overloaded or suspended. "+
@@ -117,7 +117,7 @@ func (s state) sumStalls() (total time.Duration) {
 // String returns the numbers of written, lost and duplicated lines.
 func (c lineCount) String() string {
 	return fmt.Sprintf("%s lines written, %s lost, %s doubled",
-		human.Count(c.written), human.Count(c.lost), human.Count(c.doubled))
+		humanize.Count(c.written), humanize.Count(c.lost), humanize.Count(c.doubled))
 }
 
 // checkGuarantees returns an error for each delivery or scheduling guarantee that was violated.
@@ -200,9 +200,9 @@ func (s state) nodeLines() []string {
 	for _, n := range s.nodes {
 		line := fmt.Sprintf("  %-6s %-9s", n.name, n.stage)
 		if n.responds {
-			memory := human.Bytes(int64(cmp.Or(n.anonymous, n.rss)))
+			memory := humanize.Bytes(int64(cmp.Or(n.anonymous, n.rss)))
 			line += fmt.Sprintf("%8d %9s %9s %8s %2.0f %%  ",
-				n.targets, human.Count(int64(n.samples)), human.Count(n.backlog), memory, 100*n.cpu)
+				n.targets, humanize.Count(int64(n.samples)), humanize.Count(n.backlog), memory, 100*n.cpu)
 		} else {
 			line += fmt.Sprintf("%8s %9s %9s %8s %4s  ", "-", "-", "-", "-", "-")
 		}
@@ -239,21 +239,21 @@ func (s state) slotLines() []string {
 			text += " WITHOUT A KILL"
 		}
 		if afterKill > 0 {
-			text += fmt.Sprintf("; %s more before a kill was detected", human.Count(afterKill))
+			text += fmt.Sprintf("; %s more before a kill was detected", humanize.Count(afterKill))
 		}
 		return text
 	}
 
 	missed := "not scraped"
 	if s.missedInStall > 0 {
-		missed = fmt.Sprintf("%s of them because this machine stalled", human.Count(s.missedInStall))
+		missed = fmt.Sprintf("%s of them because this machine stalled", humanize.Count(s.missedInStall))
 	}
 
 	return []string{
-		fmt.Sprintf("  slots    served  %9s   scraped by one node", human.Count(s.served)),
-		fmt.Sprintf("           missed  %9s   %s", human.Count(s.planned.missed),
+		fmt.Sprintf("  slots    served  %9s   scraped by one node", humanize.Count(s.served)),
+		fmt.Sprintf("           missed  %9s   %s", humanize.Count(s.planned.missed),
 			describe(s.planned.missed-s.missedInStall, s.crashed.missed, missed)),
-		fmt.Sprintf("           doubled %9s   %s", human.Count(s.planned.doubled),
+		fmt.Sprintf("           doubled %9s   %s", humanize.Count(s.planned.doubled),
 			describe(s.planned.doubled, s.crashed.doubled, "scraped twice")),
 		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.maxGap.Seconds()),
 	}
@@ -267,13 +267,13 @@ func (s state) scrapeLines() []string {
 	}
 
 	return []string{
-		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", human.Count(s.scraped)),
+		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", humanize.Count(s.scraped)),
 		fmt.Sprintf("           arrived %9s   half of them within %s; now %s samples/s",
-			human.Count(s.delivered), s.lag, human.Count(int64(s.rate))),
-		fmt.Sprintf("           waiting %9s   %s", human.Count(s.waiting), s.describeWaiting()),
-		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", human.Count(s.late), lateAfter),
-		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", human.Count(s.killed)),
-		fmt.Sprintf("           lost    %9s   %s", human.Count(s.lost), lost),
+			humanize.Count(s.delivered), s.lag, humanize.Count(int64(s.rate))),
+		fmt.Sprintf("           waiting %9s   %s", humanize.Count(s.waiting), s.describeWaiting()),
+		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", humanize.Count(s.late), lateAfter),
+		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", humanize.Count(s.killed)),
+		fmt.Sprintf("           lost    %9s   %s", humanize.Count(s.lost), lost),
 	}
 }
 
@@ -281,10 +281,10 @@ func (s state) scrapeLines() []string {
 func (s state) logLine() string {
 	text := "  logs     " + s.lines.String()
 	if n := s.lines.waiting; n > 0 {
-		text += fmt.Sprintf("; %s on their way", human.Count(n))
+		text += fmt.Sprintf("; %s on their way", humanize.Count(n))
 	}
 	if n := s.lines.gone; n > 0 {
-		text += fmt.Sprintf("; %s wait for nodes that have ended", human.Count(n))
+		text += fmt.Sprintf("; %s wait for nodes that have ended", humanize.Count(n))
 	}
 	return text
 }

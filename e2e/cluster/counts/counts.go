@@ -4,7 +4,7 @@ package counts
 import (
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // Port is the port on which every pod of the workload listens.

@@ -9,10 +9,10 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 
-	"github.com/divvy-collector/divvy/discovery/region"
-	"github.com/divvy-collector/divvy/internal/discovery/sdguard"
-	"github.com/divvy-collector/divvy/internal/kube/kubesd"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/discovery/awsregion"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
+	"github.com/divvy-collector/divvy/kube/targets/kubesd"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -121,7 +121,7 @@ func (p *Pool) startDedicatedLocked(job string, c sd.Config) (*Source, error) {
 	p.dedicatedCount++
 	key := fmt.Sprintf("%s %d", c.Name(), p.dedicatedCount)
 	opts := sd.DiscovererOptions{Logger: p.log.With("job", job), Metrics: m, SetName: key}
-	d, err := sdguard.NewDiscoverer(region.Late(c), opts)
+	d, err := sdguard.NewDiscoverer(awsregion.Late(c), opts)
 	if err != nil {
 		return nil, err
 	}

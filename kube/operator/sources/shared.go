@@ -10,11 +10,11 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/discovery/sdguard"
-	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
-	"github.com/divvy-collector/divvy/internal/kube/kubesd"
-	"github.com/divvy-collector/divvy/internal/kube/podtargets"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
+	"github.com/divvy-collector/divvy/kube/targets"
+	"github.com/divvy-collector/divvy/kube/targets/kubesd"
 )
 
 // With shared discovery, one Source has the pods of all namespaces, because a watch for each
@@ -42,9 +42,9 @@ func (p *Pool) acquirePartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 	}
 
 	s := &Source{key: key, sharing: cell.New(hostshare.Status{})}
-	cfg := podtargets.Config{
+	cfg := targets.Config{
 		SDConfig: &kubernetes.SDConfig{Role: k.Role, Selectors: k.Selectors, AttachMetadata: k.AttachMetadata},
-		Sharing:  &podtargets.Sharing{Node: p.sharing.node, Report: s.sharing.Set},
+		Sharing:  &targets.Sharing{Node: p.sharing.node, Report: s.sharing.Set},
 	}
 	d, err := cfg.Open(p.sharing.api, p.metrics.events, prometheus.NewCounter(prometheus.CounterOpts{}))
 	if err != nil {

@@ -25,10 +25,10 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
-	"github.com/divvy-collector/divvy/internal/kube/kubesd"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/kube/targets/kubesd"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 

@@ -18,9 +18,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/divvy-collector/divvy/internal/kube/kubesd"
-	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
+	"github.com/divvy-collector/divvy/kube/targets/kubesd"
 	"github.com/divvy-collector/divvy/kube/watch"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

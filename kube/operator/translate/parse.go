@@ -30,7 +30,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v2"
 
-	"github.com/divvy-collector/divvy/discovery/region"
+	"github.com/divvy-collector/divvy/discovery/awsregion"
 )
 
 // A configParser extracts the scrape configurations from the generator's output.
@@ -161,7 +161,7 @@ func findSocket(list any) string {
 	return ""
 }
 
-// addRegions sets region.Unknown in each configuration of list that has no region, which defers the
+// addRegions sets awsregion.Unknown in each configuration of list that has no region, which defers the
 // lookup until discovery runs. It reports whether it changed any.
 func addRegions(list any) (added bool) {
 	items, _ := list.([]any)
@@ -169,7 +169,7 @@ func addRegions(list any) (added bool) {
 		c, ok := item.(map[any]any)
 		lacksRegion := c["region"] == nil || c["region"] == ""
 		if ok && lacksRegion {
-			c["region"] = region.Unknown
+			c["region"] = awsregion.Unknown
 			added = true
 		}
 	}

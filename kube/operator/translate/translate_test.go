@@ -24,7 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	k8syaml "k8s.io/apimachinery/pkg/util/yaml"
 
-	"github.com/divvy-collector/divvy/internal/testkit/script"
+	"github.com/divvy-collector/divvy/testkit/script"
 )
 
 // Each case adds fields to the minimal spec of a kind. The output is the resulting diff of the

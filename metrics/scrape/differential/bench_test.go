@@ -25,9 +25,9 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"google.golang.org/protobuf/encoding/protodelim"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
 // benchInterval is the scrape interval of the benchmark.

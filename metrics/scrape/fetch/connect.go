@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 // A destination identifies the connections that a request may use.

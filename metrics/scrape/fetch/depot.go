@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 // LargeBytes is the size up to which a buffer gets the announced length of a body before any of it

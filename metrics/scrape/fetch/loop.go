@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/plainhttp"
+	"github.com/divvy-collector/divvy/base/http1"
+	"github.com/divvy-collector/divvy/base/supervise"
 )
 
 // pollDelays are the successive sleeps after sending requests or reading part of a response; the
@@ -92,7 +92,7 @@ type conn struct {
 	bodyStart  int   // offset in buf; 0: the head is incomplete
 	bodyEnd    int   // offset in buf of the end so far
 	arrived    int64 // time of the latest data, Unix ns; 0: unknown
-	chunk      plainhttp.Chunks
+	chunk      http1.Chunks
 }
 
 // New returns a Loop that uses buffers from depot. Its goroutine starts with the first connection,

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 // A testLoop is a Loop with a test server.

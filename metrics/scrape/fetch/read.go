@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 // headroomBytes is added to the expected body size, for the head and for slight growth.

@@ -1,14 +1,14 @@
 package fetch
 
-import "github.com/divvy-collector/divvy/plainhttp"
+import "github.com/divvy-collector/divvy/base/http1"
 
 // ErrUnusual is returned for a connection, request or response that this package does not support.
 // It may still work with net/http.
-var ErrUnusual = plainhttp.ErrUnusual
+var ErrUnusual = http1.ErrUnusual
 
 // A responseHead holds the parsed status line and headers of a response.
 type responseHead struct {
-	plainhttp.Head
+	http1.Head
 	encoding    Encoding
 	contentType string
 }
@@ -16,11 +16,11 @@ type responseHead struct {
 // parseHead parses the head of a response. n is its length including the empty line, or 0 if b is
 // incomplete. expectedType saves an allocation if it equals the content type.
 func parseHead(b []byte, expectedType string) (h responseHead, n int, err error) {
-	h.Head, n, err = plainhttp.ParseHead(b, func(name, val []byte) {
+	h.Head, n, err = http1.ParseHead(b, func(name, val []byte) {
 		switch {
-		case plainhttp.Is(name, "Content-Encoding"):
+		case http1.Is(name, "Content-Encoding"):
 			h.encoding = EncodingOf(string(val))
-		case plainhttp.Is(name, "Content-Type"):
+		case http1.Is(name, "Content-Type"):
 			h.contentType = expectedType
 			if expectedType != string(val) {
 				h.contentType = string(val)

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 // A socket is the part of a connection that outlives a request. Its methods never block.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/testkit/testcert"
 )
 
 // A choppingListener returns connections that send their bytes in pieces, with pauses.

@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"os"
 
-	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
-	"github.com/divvy-collector/divvy/plainhttp"
+	"github.com/divvy-collector/divvy/base/http1"
+	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 // detachConn removes a connection with an unusual head from the loop. A goroutine reads its response
@@ -48,7 +48,7 @@ func (l *Loop) readUnusual(s socket, head []byte, r *Request) (Page, error) {
 	_ = nc.SetDeadline(r.Deadline) // the connection is open
 
 	rest := &io.LimitedReader{R: nc, N: maxUnusualHead}
-	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(head), rest))
+	resp, err := http1.ReadFinalResponse(io.MultiReader(bytes.NewReader(head), rest))
 	if err != nil || resp.StatusCode/100 == 3 {
 		return Page{}, ErrUnusual
 	}

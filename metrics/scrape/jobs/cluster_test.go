@@ -19,13 +19,13 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/testkit/memnet"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/metrics/scrape"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -43,14 +43,14 @@ func defaultSettings() *Settings {
 		JobName: "j", Interval: interval, Timeout: 5 * time.Second, MetricsPath: "/metrics", Scheme: "http",
 		HTTP: config.DefaultHTTPClientConfig, Protocols: []scrape.Protocol{scrape.PrometheusText004},
 		Fallback: scrape.PrometheusText004, EscapingScheme: model.NoEscaping,
-		Rules: walk.Rules{ValidationScheme: model.UTF8Validation, HonorTimestamps: true},
+		Rules: scrapecache.Rules{ValidationScheme: model.UTF8Validation, HonorTimestamps: true},
 	}}
 }
 
 // A testCluster is a cluster of Pools that scrape fake pods. The test sets the Views.
 type testCluster struct {
 	t       *testing.T
-	net     *memnet.Net
+	net     *testnet.Net
 	jobs    []*Job
 	members map[string]owner.Member
 	pods    []*http.Server
@@ -78,7 +78,7 @@ func runCluster(t *testing.T, jobs []*Job, f func(c *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &testCluster{
-			t: t, net: memnet.New(), jobs: jobs, members: map[string]owner.Member{},
+			t: t, net: testnet.New(), jobs: jobs, members: map[string]owner.Member{},
 			nodes: map[string]*testNode{}, dead: map[string]bool{},
 		}
 		for i := range 40 {

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/reachability"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -118,7 +118,7 @@ func (p *Pools) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Lab
 }
 
 // NewProbe returns the settings with which a target is fetched: see scrape.Pool.NewProbe.
-func (p *Pools) NewProbe(key owner.Key) *probe.Target {
+func (p *Pools) NewProbe(key owner.Key) *reachability.Target {
 	for _, pool := range p.sortedPools() {
 		if t := pool.NewProbe(key); t != nil {
 			return t

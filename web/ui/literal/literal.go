@@ -15,7 +15,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/divvy-collector/divvy/web/ui/human"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // A Value is an encoded value of the configuration language.
@@ -55,9 +55,9 @@ func (v Value) Summary() string {
 		if len(items) != 1 {
 			noun += "s"
 		}
-		return human.Count(int64(len(items))) + " " + noun
+		return humanize.Count(int64(len(items))) + " " + noun
 	}
-	return human.Bytes(int64(len(v.rawText()))) + " of text"
+	return humanize.Bytes(int64(len(v.rawText()))) + " of text"
 }
 
 // rawText returns the content of a JSON string, or the JSON of any other value.

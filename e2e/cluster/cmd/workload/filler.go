@@ -7,8 +7,8 @@ import (
 	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/divvy-collector/divvy/internal/testkit/receivers"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
+	"github.com/divvy-collector/divvy/testkit/receivers"
 )
 
 // decodeWithoutFiller decodes a remote write 1.0 request. It skips the filler series, which only

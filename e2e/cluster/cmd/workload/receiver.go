@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/divvy-collector/divvy/e2e/cluster/counts"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers"
-	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/testkit/receivers"
+	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 )
 
 // A receiver stores samples by the rules of Prometheus, and lines by those of Loki:

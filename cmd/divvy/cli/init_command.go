@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/cmd/divvy/cli/starter"
+)
+
+// newInitCommand returns divvy init.
+func newInitCommand(con console) *cobra.Command {
+	return &cobra.Command{
+		Use:   "init KIND [DIRECTORY]",
+		Short: "Write a first configuration with a test",
+		Long: "Write KIND.alloy, a commented configuration, and its test KIND.test.yaml into DIRECTORY; the default\n" +
+			"is the current one. If either file exists, nothing is written. KIND is one of:\n\n" +
+			"  host        metrics and log files of this machine\n" +
+			"  docker      metrics and logs of containers\n" +
+			"  kubernetes  metrics and logs of pods\n" +
+			"  otlp        metrics, logs and traces from applications",
+		Example:           "  divvy init host\n  divvy init otlp gateway/",
+		ValidArgsFunction: completeInit,
+		RunE: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 || len(args) > 2 {
+				return errors.New("divvy init takes a KIND and optionally a DIRECTORY; the kinds are " +
+					strings.Join(starter.Kinds(), ", "))
+			}
+
+			dir := "."
+			if len(args) == 2 {
+				dir = args[1]
+			}
+			config, test, err := starter.Write(args[0], dir)
+			if err != nil {
+				return err
+			}
+
+			fmt.Fprintf(con.out, "Wrote %s and %s.\nSet the addresses of your receivers in the first file, then:\n\n",
+				config, test)
+			for _, command := range []string{"validate", "test", "run"} {
+				fmt.Fprintf(con.out, "  divvy %s %s\n", command, quotePath(config))
+			}
+			return nil
+		},
+	}
+}
+
+func completeInit(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) == 0 {
+		return starter.Kinds(), cobra.ShellCompDirectiveNoFileComp
+	}
+	return nil, cobra.ShellCompDirectiveFilterDirs
+}
+
+var plainPath = regexp.MustCompile(`^[\w./-]+$`)
+
+// quotePath returns path as an argument for a shell.
+func quotePath(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	if plainPath.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}

@@ -1,0 +1,316 @@
+package coverage
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/cluster/owner"
+)
+
+// A keyState records the Books that have a key and the nodes that serve it.
+type keyState struct {
+	books   uint64   // bit n: book n has the key
+	servers []string // node names, without duplicates
+}
+
+// MaxBooks limits the number of Books in a comparison. More would add little information.
+const MaxBooks = 32
+
+// Odd is the set of keys that some nodes lack, or that are not served by exactly one node.
+type Odd map[owner.Key]*keyState
+
+// Compare compares at most MaxBooks books. It returns the odd keys and the number of other keys.
+func Compare(books []Book) (odd Odd, consistent int) {
+	responded := map[string]bool{}
+	for _, b := range books {
+		for _, n := range b.Nodes {
+			responded[n] = true
+		}
+	}
+
+	all := Odd{}
+	for n := range books {
+		b := &books[n]
+		for i, key := range b.keys {
+			s := all[key]
+			if s == nil {
+				s = &keyState{}
+				all[key] = s
+			}
+			s.books |= 1 << n
+			s.addServers(b, i, responded)
+		}
+	}
+
+	allBooks := uint64(1)<<len(books) - 1
+	for key, s := range all {
+		if s.books == allBooks && len(s.servers) == 1 {
+			delete(all, key)
+			consistent++
+		}
+	}
+	return all, consistent
+}
+
+// addServers records the nodes that serve the i-th key of b. A node that did not respond, or runs
+// other software, is assumed to serve the keys that it owns.
+func (s *keyState) addServers(b *Book, i int, responded map[string]bool) {
+	add := func(name string) {
+		if !slices.Contains(s.servers, name) {
+			s.servers = append(s.servers, name)
+		}
+	}
+
+	if !b.clustered {
+		for _, n := range b.Nodes {
+			add(n)
+		}
+		return
+	}
+
+	name := b.ownerAt(i)
+	if name == "" {
+		return
+	}
+	if slices.Contains(b.Nodes, name) || !responded[name] {
+		add(name)
+	}
+}
+
+// A Judgement is the coverage of a component's targets.
+type Judgement struct {
+	Targets  int // total number
+	Unowned  int // targets that no node scrapes
+	Multiple int // targets that are scraped more than once
+	Places   []Place
+}
+
+// A Place describes the odd targets at one URL, ignoring its query parameters.
+type Place struct {
+	URL           string
+	Unowned       int
+	Multiple      int
+	Servers       []string            // nodes that scrape a target at the URL
+	Labels        []string            // labels that differ between nodes
+	Values        map[string][]string // values of Labels[0], by node
+	ByURL         bool                // the cluster places targets by their URLs; set by the caller of Judge
+	missingOn     []string            // see findNodesMissingTargets
+	unclusteredOn []string            // nodes that do not share the component's targets
+}
+
+// Judge computes the coverage from the results of Compare. marks has the Marks of the odd keys of
+// each book.
+func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
+	j := Judgement{Targets: consistent}
+
+	byURL := map[string][]oddTarget{}
+	seen := map[owner.Key]bool{}
+	for _, list := range marks {
+		for _, m := range list {
+			if s := odd[m.Key]; s != nil && !seen[m.Key] {
+				seen[m.Key] = true
+				url, _, _ := strings.Cut(m.URL, "?")
+				byURL[url] = append(byURL[url], oddTarget{m, s})
+			}
+		}
+	}
+
+	for url, list := range byURL {
+		slices.SortFunc(list, func(a, b oddTarget) int { return cmp.Compare(a.Key, b.Key) })
+		p, targets := checkPlace(books, list)
+		p.URL = url
+		j.Targets += targets
+		j.Unowned += p.Unowned
+		j.Multiple += p.Multiple
+		j.Places = append(j.Places, p)
+	}
+	slices.SortFunc(j.Places, func(a, b Place) int { return cmp.Compare(a.URL, b.URL) })
+
+	// A key without a Mark has no known URL, so it is only counted.
+	for key, s := range odd {
+		if seen[key] {
+			continue
+		}
+		j.Targets++
+		switch {
+		case len(s.servers) == 0:
+			j.Unowned++
+		case len(s.servers) > 1:
+			j.Multiple++
+		}
+	}
+	return j
+}
+
+// An oddTarget is an odd key with its mark.
+type oddTarget struct {
+	Mark
+	*keyState
+}
+
+// isPartial reports whether some books lack the key.
+func (o *oddTarget) isPartial(books []Book) bool { return o.books != uint64(1)<<len(books)-1 }
+
+// checkPlace computes the coverage of the odd targets at one URL. It groups targets that are equal
+// apart from the labels that differ between nodes. The expected number of scrapes for a group is
+// the largest number of its targets on any one node.
+func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
+	p.Labels, p.Values = findDifferingLabels(books, list)
+
+	type count struct {
+		servings int
+		byBook   [MaxBooks]int
+	}
+	counts := map[string]*count{}
+	for i := range list {
+		o := &list[i]
+		id := o.groupingKey(p.Labels, o.isPartial(books))
+		c := counts[id]
+		if c == nil {
+			c = &count{}
+			counts[id] = c
+		}
+
+		c.servings += len(o.servers)
+		for n := range books {
+			if o.books&(1<<n) != 0 {
+				c.byBook[n]++
+			}
+		}
+		p.Servers = append(p.Servers, o.servers...)
+	}
+
+	for _, c := range counts {
+		want := slices.Max(c.byBook[:])
+		targets += want
+		p.Unowned += max(want-c.servings, 0)
+		p.Multiple += min(max(c.servings-want, 0), want)
+	}
+
+	slices.Sort(p.Servers)
+	p.Servers = slices.Compact(p.Servers)
+	p.missingOn = findNodesMissingTargets(books, list)
+	p.unclusteredOn = findUnclusteredNodes(books)
+	return p, targets
+}
+
+// groupingKey returns a string that is equal for the variants of one target: its key, or its labels
+// without the ones that differ between nodes.
+func (o *oddTarget) groupingKey(without []string, partial bool) string {
+	if !partial || len(without) == 0 {
+		return string(AppendKeys(nil, []owner.Key{o.Key}))
+	}
+
+	b := labels.NewBuilder(o.Labels)
+	b.Del(without...)
+	return b.Labels().String()
+}
+
+// findDifferingLabels returns the labels in which the nodes' targets at one URL differ, and the
+// values of the first such label by node. It returns none if only one book has extra targets, which
+// are then simply missing from the others.
+func findDifferingLabels(books []Book, list []oddTarget) (names []string, values map[string][]string) {
+	own := map[int][]labels.Labels{} // labels of the partial targets, by book
+	for i := range list {
+		for n := range books {
+			if o := &list[i]; o.isPartial(books) && o.books&(1<<n) != 0 {
+				own[n] = append(own[n], o.Labels)
+			}
+		}
+	}
+	if len(own) < 2 {
+		return nil, nil
+	}
+
+	for _, name := range listLabelNames(own) {
+		byBook := map[int][]string{}
+		for n, sets := range own {
+			byBook[n] = listLabelValues(name, sets)
+		}
+		if !hasDifferentLists(byBook) {
+			continue
+		}
+
+		names = append(names, name)
+		if values == nil {
+			values = map[string][]string{}
+			for n, v := range byBook {
+				for _, node := range books[n].Nodes {
+					values[node] = slices.Compact(slices.Clone(v))
+				}
+			}
+		}
+	}
+	return names, values
+}
+
+// listLabelNames returns the names of all labels, sorted.
+func listLabelNames(sets map[int][]labels.Labels) []string {
+	seen := map[string]bool{}
+	for _, list := range sets {
+		for _, l := range list {
+			l.Range(func(l labels.Label) { seen[l.Name] = true })
+		}
+	}
+	return slices.Sorted(maps.Keys(seen))
+}
+
+// listLabelValues returns the values of a label, sorted.
+func listLabelValues(name string, list []labels.Labels) []string {
+	values := make([]string, len(list))
+	for i, l := range list {
+		values[i] = l.Get(name)
+	}
+	slices.Sort(values)
+	return values
+}
+
+// hasDifferentLists reports whether any two lists differ.
+func hasDifferentLists(lists map[int][]string) bool {
+	var first []string
+	for _, l := range lists {
+		if first == nil {
+			first = l
+		} else if !slices.Equal(first, l) {
+			return true
+		}
+	}
+	return false
+}
+
+// findNodesMissingTargets returns the nodes that lack a target in list, and have only the targets
+// that are common to all nodes.
+func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
+	for n := range books {
+		var misses, hasExtra bool
+		for i := range list {
+			o := &list[i]
+			hasKey := o.books&(1<<n) != 0
+			isExtra := hasKey && o.isPartial(books)
+			misses = misses || !hasKey
+			hasExtra = hasExtra || isExtra
+		}
+		if misses && !hasExtra {
+			nodes = append(nodes, books[n].Nodes...)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// findUnclusteredNodes returns the nodes that scrape all targets of a component that is clustered
+// on other nodes.
+func findUnclusteredNodes(books []Book) (nodes []string) {
+	shared := slices.ContainsFunc(books, func(b Book) bool { return b.clustered })
+	for _, b := range books {
+		if shared && !b.clustered && len(b.keys) > 0 {
+			nodes = append(nodes, b.Nodes...)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}

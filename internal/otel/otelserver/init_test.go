@@ -1,4 +1,0 @@
-package otelserver
-
-// The tests run with the compressor that cmd/divvy registers.
-func init() { LimitZstdWindow() }

@@ -1,0 +1,154 @@
+package scrapecache
+
+import (
+	"bytes"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/textparse"
+
+	"github.com/divvy-collector/divvy/metrics/exposition"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
+)
+
+// A family holds the metadata of the current metric family. In the text format the raw lines are
+// kept, and parsed only when a series is resolved.
+type family struct {
+	typeLine, helpLine []byte
+	helpLast           bool // the help line is the later of the two
+
+	// changed is the name of the family if its metadata was not cached, or "". Its series are
+	// resolved again, so that the sink gets the new metadata.
+	changed string
+
+	// parsed is set instead of the lines in the other formats.
+	parsed *telemetry.Metadata
+
+	// The last type from a parser, also if metadata is not forwarded.
+	typeName   []byte
+	parsedType model.MetricType
+}
+
+// observeLine records a metadata line of the text format.
+func (f *family) observeLine(kind entryFlags, line []byte) {
+	switch {
+	case kind&isType != 0:
+		f.typeLine = line
+		f.helpLast = false
+	case kind&isHelp != 0:
+		f.helpLine = line
+		f.helpLast = true
+	default:
+		return
+	}
+
+	if f.changed == "" {
+		return
+	}
+	var l exposition.Line
+	if l.Parse(line) != nil || string(l.Family) != f.changed {
+		f.changed = ""
+	}
+}
+
+// metricType returns the type declared by the last TYPE line.
+func (f *family) metricType() model.MetricType {
+	if f.typeLine == nil {
+		return ""
+	}
+
+	var l exposition.Line
+	if l.Parse(f.typeLine) != nil {
+		return ""
+	}
+	return l.Metric
+}
+
+// findMetadata returns the metadata of the series called name, or nil.
+func (f *family) findMetadata(name string) *telemetry.Metadata {
+	md := f.parsed
+	if md == nil {
+		md = f.parseLines()
+	}
+
+	if md.Family == "" || !exposition.InFamily(name, md.Family, md.Type) {
+		return nil
+	}
+	return md
+}
+
+// findTypeHint returns the aggregation.TypeHint of a series.
+func (f *family) findTypeHint(lset telemetry.Labels) *telemetry.Metadata {
+	familyName, metric := f.typeName, f.parsedType
+	if f.parsed == nil {
+		familyName, metric = f.parseGaugeLine()
+	}
+	if metric != model.MetricTypeGauge && metric != model.MetricTypeGaugeHistogram {
+		return nil
+	}
+
+	name := lset.Get(model.MetricNameLabel)
+	hint := aggregation.TypeHint(name, metric)
+	if hint == nil || !exposition.InFamily(name, string(familyName), metric) {
+		return nil
+	}
+	return hint
+}
+
+// parseGaugeLine returns the name and the type in the last TYPE line, if it declares a gauge or a gauge
+// histogram. Package exposition rejects the latter, which only OpenMetrics has.
+func (f *family) parseGaugeLine() (name []byte, metric model.MetricType) {
+	line := bytes.TrimSpace(f.typeLine)
+	for _, metric := range [...]model.MetricType{model.MetricTypeGauge, model.MetricTypeGaugeHistogram} {
+		if rest, ok := bytes.CutSuffix(line, []byte(metric)); ok {
+			_, name, _ = bytes.Cut(rest, []byte("TYPE"))
+			return bytes.Trim(name, " \t\""), metric
+		}
+	}
+	return nil, ""
+}
+
+// parseLines parses the TYPE and HELP lines. The later one names the family; the other applies only
+// if it has the same name.
+func (f *family) parseLines() *telemetry.Metadata {
+	var typ, help exposition.Line
+	if f.typeLine != nil && typ.Parse(f.typeLine) != nil {
+		return &telemetry.Metadata{}
+	}
+	if f.helpLine != nil && help.Parse(f.helpLine) != nil {
+		return &telemetry.Metadata{}
+	}
+
+	md := &telemetry.Metadata{Family: string(typ.Family), Type: model.MetricTypeUnknown}
+	if f.helpLast {
+		md.Family = string(help.Family)
+	}
+
+	if string(typ.Family) == md.Family && typ.Metric != "" {
+		md.Type = typ.Metric
+	}
+	if string(help.Family) == md.Family {
+		md.Help = help.HelpText()
+	}
+	return md
+}
+
+// observeEntry records a metadata entry from a parser. The type, help and unit of a family arrive
+// separately, and accumulate until another family starts.
+func (f *family) observeEntry(kind textparse.Entry, name, text []byte, metric model.MetricType) {
+	md := *f.parsed
+	if string(name) != md.Family {
+		md = telemetry.Metadata{Family: string(name), Type: model.MetricTypeUnknown}
+		f.changed = ""
+	}
+
+	switch kind {
+	case textparse.EntryType:
+		md.Type = metric
+	case textparse.EntryHelp:
+		md.Help = string(text)
+	default:
+		md.Unit = string(text)
+	}
+	f.parsed = &md
+}

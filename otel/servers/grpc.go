@@ -1,0 +1,81 @@
+package servers
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/base/supervise"
+)
+
+const (
+	maxMetadataBytes       = 64 << 10
+	defaultMaxMessageBytes = 4 << 20 // of gRPC
+)
+
+// A Method is a unary gRPC method with an empty response.
+type Method struct {
+	Name string // /service/method
+
+	// Handle gets the encoded request and the reservation that holds it. It must not keep the
+	// bytes. Its error is a status.
+	Handle func(ctx context.Context, body []byte, reserved *memory.Reservation) error
+}
+
+// describeService returns the service of a method. It is declared as a stream, whose handler runs
+// before the message is read: a unary handler would get it already buffered and decompressed.
+func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) *grpc.ServiceDesc {
+	serve := func(stream grpc.ServerStream) error {
+		body, err := s.receiveMessage(stream, cmp.Or(maxBytes, defaultMaxMessageBytes))
+		if err != nil {
+			return err
+		}
+		defer bodies.Put(body)
+
+		reserved := s.Memory().ReserveForRequest()
+		defer reserved.Release()
+		if err := reserved.Grow(len(body)); err != nil {
+			return ConvertError(err).Err()
+		}
+
+		if err := m.Handle(stream.Context(), body, &reserved); err != nil {
+			return err
+		}
+		return stream.SendMsg(struct{}{})
+	}
+
+	handle := func(_ any, stream grpc.ServerStream) error {
+		err := l.AdmitRequest(func() error {
+			return s.running.Supervisor().Call(func() error { return serve(stream) })
+		})
+		if err == listener.ErrBusy {
+			return status.Error(codes.Unavailable, err.Error())
+		}
+		if p, ok := err.(*supervise.Panic); ok {
+			return status.Error(codes.Internal, p.Error())
+		}
+		return err
+	}
+
+	service, method, _ := strings.Cut(m.Name[1:], "/")
+	return &grpc.ServiceDesc{
+		ServiceName: service,
+		Streams:     []grpc.StreamDesc{{StreamName: method, Handler: handle}},
+	}
+}
+
+var bodies memory.BufferPool
+
+// An emptyCodec encodes empty responses. Requests are read without a codec.
+type emptyCodec struct{}
+
+func (emptyCodec) Name() string                         { return "proto" }
+func (emptyCodec) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
+func (emptyCodec) Unmarshal(mem.BufferSlice, any) error { return nil }

@@ -1,0 +1,4 @@
+package servers
+
+// The tests run with the compressor that cmd/divvy registers.
+func init() { LimitZstdWindow() }

@@ -1,0 +1,53 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/queue"
+)
+
+// newSpan returns traces with one span.
+func newSpan(name string) ptrace.Traces {
+	d := ptrace.NewTraces()
+	d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans().AppendEmpty().SetName(name)
+	return d
+}
+
+func TestReplaySkipsCancelledSpans(t *testing.T) {
+	cfg := queue.Config{FS: vfs.NewMem(), Dir: "journal", Log: slog.New(slog.DiscardHandler)}
+	ctx := t.Context()
+	q := Open(ctx, cfg, nil)
+	err := errors.Join(q.Append(ctx, newSpan("a"), time.Hour), q.Append(ctx, newSpan("b"), time.Hour), q.Cancel([]ptrace.Traces{newSpan("a")}), q.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+	q = Open(ctx, cfg, nil)
+	defer q.Close()
+	q.LoadTombstones()
+	var got []string
+	q.Replay(ctx, func(_ context.Context, d ptrace.Traces) error {
+		for _, r := range d.ResourceSpans().All() {
+			got = append(got, r.ScopeSpans().At(0).Spans().At(0).Name())
+		}
+		return nil
+	})
+	if !slices.Equal(got, []string{"b"}) {
+		t.Errorf("the spans %q are replayed; want only b", got)
+	}
+}
+
+// Versions without tombstones decode every record as a request.
+func TestTombstoneIsRequestWithoutSpans(t *testing.T) {
+	d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(encodeTombstone([]ptrace.Traces{newSpan("a")}, 1))
+	if err != nil || d.ResourceSpans().Len() > 0 {
+		t.Errorf("it has %d spans, and the error %v", d.SpanCount(), err)
+	}
+}

@@ -1,0 +1,192 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/try/plan"
+)
+
+// write follows an item to each endpoint of a writer.
+func (s *search) write(i item, c plan.Component) {
+	if len(c.Rules) == 0 {
+		s.end(explain.Dropped, i.with(s.at(explain.Delivery, c.ID), "it has no endpoint"))
+	}
+
+	b := labels.NewBuilder(labels.FromMap(c.External))
+	i.labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
+	i.labels = b.Labels()
+
+	for n := range c.Rules {
+		if i.isUncertain {
+			s.deliver(i, c, n)
+		} else if after, isKept := s.applyBlocks(i, c, n, "write_relabel_config"); isKept {
+			s.deliver(after, c, n)
+		}
+	}
+}
+
+// A rejectionFinder is a writer that searches rejected requests for their causes.
+type rejectionFinder interface {
+	IsRejected(endpoint int, series labels.Labels, tenant string) bool
+}
+
+// deliver ends a trail with the state of a writer's nth endpoint.
+func (s *search) deliver(i item, c plan.Component, n int) {
+	at := s.at(explain.Delivery, c.ID, graph.BlockIndex{Name: "endpoint", Index: n})
+	endpoints := slices.DeleteFunc(slices.Clone(s.Status.Queues), func(e status.Endpoint) bool { return e.Component != c.ID })
+	if n >= min(len(endpoints), len(c.Tenants)) {
+		s.end(explain.Unknown, i.with(at, "the endpoint is not running"))
+		return
+	}
+
+	ownTenant := i.labels.Get(tenancy.Label)
+	tenant := cmp.Or(ownTenant, c.Tenants[n])
+	i.labels = labels.NewBuilder(i.labels).Del(tenancy.Label).Labels()
+	i.Variant = tenant
+
+	destination := endpoints[n].URL
+	if tenant != "" {
+		destination += fmt.Sprintf(", tenant %q", tenant)
+	}
+	i = i.with(at, "%s to %s", formatLabels(i.labels), destination)
+
+	hasCollided := i.mayCollide && names(i.loss, i.labels)
+	switch {
+	case i.Outcome != explain.Sent:
+	case i.isUncertain:
+		i.Outcome = explain.Unknown
+	case i.isGuess && !s.wanted.Matches(i.labels):
+		i.Evidence = explain.AnySource
+		s.end(explain.NotExposed, i.with(at, "it never gets the labels of the query"))
+		return
+	case !s.wanted.Matches(i.labels):
+		i.Outcome = explain.Renamed
+		i = i.with(at, "the query does not match these labels")
+	case i.loss != "" && (hasCollided || !s.isActive(c.ID, i.labels)):
+		i.Steps = i.Steps[:2] // up to its source
+		s.end(explain.Lost, i.with(i.Steps[1], "samples are lost: %s", i.loss))
+		return
+	case names(i.loss, i.labels): // series_limit, for example, keeps the older series of a metric
+		i = i.with(at, "the writer has this series, but other samples of the metric are lost: %s", i.loss)
+	}
+
+	outcome, text := judgeQueue(endpoints[n], tenant)
+	if lossOutcome, loss := judgeLosses(endpoints[n], s.Status.Findings, i.labels); outcome == "" || lossOutcome == explain.Rejected {
+		outcome = lossOutcome
+		text = loss
+	}
+
+	writer, canTell := s.Pipeline.ComponentAs[rejectionFinder](c.ID)
+	if outcome != explain.Rejected && canTell && writer.IsRejected(n, i.labels, ownTenant) {
+		outcome = explain.Rejected
+		text = "rejected; the last response was " + cmp.Or(findTenantError(endpoints[n], tenant), endpoints[n].LastFailure)
+	}
+
+	if outcome == explain.Waiting { // one node may have the error, while the others wait for it
+		i.Variant += condition.FindReason(text)
+	}
+	if outcome == explain.Waiting && endpoints[n].WaitsFor != "" {
+		i.Awaited = endpoints[n].URL
+	}
+	if outcome == explain.Unknown && i.Outcome != explain.Sent { // an earlier step knows more
+		outcome = i.Outcome
+	}
+	s.end(cmp.Or(outcome, i.Outcome), i.with(at, "%s", text))
+}
+
+func (s *search) isActive(writer string, series labels.Labels) bool {
+	return slices.ContainsFunc(s.active[writer], func(other labels.Labels) bool { return labels.Equal(series, other) })
+}
+
+// maxDelay is the delay that the status tolerates.
+const maxDelay = 8 * time.Second
+
+// judgeLosses returns whether the recent losses of an endpoint concern an item. The outcome is empty if all of
+// them are known to be about others.
+func judgeLosses(e status.Endpoint, findings []accounting.Finding, item labels.Labels) (outcome explain.Outcome, text string) {
+	text = "sent without a known error"
+	for _, f := range findings {
+		if f.Kind != accounting.Discards || f.Component != e.Component || f.Endpoint != e.URL {
+			continue
+		}
+
+		reason := strings.TrimSuffix(f.Reason+": "+f.Response, ": ")
+		switch {
+		case names(f.Example+" "+f.Response, item):
+			return explain.Rejected, "rejected: " + reason
+		case f.Example == "" && !strings.Contains(f.Response, "{"):
+			outcome = explain.Unknown
+			text = fmt.Sprintf("the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
+		case outcome == "" && f.Example == "": // the response names only the first of the rejected items
+			text = "sent without a known error, but it may be among the data that the receiver rejects: " + reason
+		case outcome == "":
+			text = "sent without a known error; the receiver rejects other data, which divvy fleet status names"
+		}
+	}
+	return outcome, text
+}
+
+// judgeQueue returns the state of a tenant's queue. The outcome is empty if it delivers in time.
+func judgeQueue(e status.Endpoint, tenant string) (explain.Outcome, string) {
+	tenantErr, hasOwnQueue := e.WaitingTenants[tenant]
+	isBehind := e.Delay() > maxDelay
+	isMainCurrent := e.Behind <= maxDelay
+
+	switch {
+	case e.Via != "":
+		return explain.Unknown, fmt.Sprintf("handed to node %s, because this node's requests fail; see divvy fleet status", e.Via)
+	case tenantErr != "":
+		return explain.Waiting, "waiting, because the tenant's requests fail: " + tenantErr
+	case hasOwnQueue && isBehind && findTenantError(e, tenant) != "":
+		return explain.Waiting, "waiting; the tenant's last response was " + findTenantError(e, tenant)
+	case hasOwnQueue && isBehind:
+		return explain.Waiting, "waiting behind the tenant's older data, which may be on another node; see divvy fleet status"
+	case isBehind && isMainCurrent && e.Apart > 0:
+		return explain.Unknown, fmt.Sprintf("some %s are waiting, perhaps this one: %s", e.Units(), e.LastFailure)
+	case len(e.WaitingTenants) > 0 && isMainCurrent && e.WaitingTenants[""] == "": // only other tenants fail
+	case e.Refused:
+		return explain.Rejected, "rejected: " + cmp.Or(findTenantError(e, tenant), e.Err)
+	case e.Err != "":
+		return explain.Waiting, "waiting, because requests fail: " + e.Err
+	case isBehind && e.WaitsFor != "":
+		return explain.Waiting, "waiting for the older data of node " + e.WaitsFor
+	case isBehind:
+		return explain.Waiting, fmt.Sprintf("waiting: the queue is %s behind", e.Delay().Round(time.Second))
+	}
+	return "", ""
+}
+
+func findTenantError(e status.Endpoint, tenant string) string {
+	for _, t := range e.Tenants {
+		if t.Name == tenant {
+			return t.Err
+		}
+	}
+	return ""
+}
+
+var nameSeparator = regexp.MustCompile(`[\s"'\\{}(),=]+`)
+
+// names reports whether an error names the metric, or else the file or the job of a stream, and no other job.
+func names(text string, item labels.Labels) bool {
+	terms := nameSeparator.Split(text, -1)
+	job := item.Get(model.JobLabel)
+	subject := cmp.Or(item.Get(model.MetricNameLabel), item.Get("filename"), job)
+
+	namesOtherJob := slices.Contains(terms, model.JobLabel) && !slices.Contains(terms, job)
+	return subject != "" && slices.Contains(terms, subject) && !namesOtherJob
+}
