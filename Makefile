@@ -13,7 +13,7 @@ LDFLAGS  = -s -w -X $(BUILD_INFO).version=$(VERSION) -X $(BUILD_INFO).commit=$(C
 
 include .ci/flags.mk
 
-# Plain go test skips the tests that need more than Go; see testkit/testenv/integration.
+# Plain go test skips the tests that need more than Go; see testkit/testenv.
 export DIVVY_INTEGRATION := 1
 
 # GOFMT runs gofmt on all Go files, also where there is no git, as in an unpacked

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/components/componenttest"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func toSources(config string) map[string][]byte {
@@ -165,7 +165,7 @@ func (r *itemReceiver) checkOnce(t *testing.T, names []string) {
 func TestDataWaitsForAUsableURL(t *testing.T) {
 	t.Parallel()
 	receiver := &itemReceiver{counts: map[string]int{}}
-	listen := fmt.Sprint("127.0.0.1:", testport.Reserve(t))
+	listen := fmt.Sprint("127.0.0.1:", testnet.ReservePort(t))
 	dir := t.TempDir()
 	server := httptest.NewServer(receiver)
 	defer server.Close()
@@ -198,7 +198,7 @@ func TestDataWaitsForAUsableURL(t *testing.T) {
 
 func TestComponentsWorkOnceTheirCertificateExists(t *testing.T) {
 	t.Parallel()
-	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testport.Reserve(t))
+	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testnet.ReservePort(t))
 	receiver.up.Store(true)
 	server := httptest.NewTLSServer(receiver)
 	defer server.Close()

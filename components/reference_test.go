@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/testkit/reference"
@@ -24,8 +24,8 @@ var sharedPages = map[reflect.Type]string{
 	reflect.TypeFor[args.HTTPClient]():     "http-client",
 	reflect.TypeFor[args.TLS]():            "tls-config",
 	reflect.TypeFor[args.Rule]():           "rule",
-	reflect.TypeFor[listen.HTTP]():         "http-server",
-	reflect.TypeFor[listen.GRPC]():         "grpc-server",
+	reflect.TypeFor[adapter.ServerHTTP]():  "http-server",
+	reflect.TypeFor[adapter.ServerGRPC]():  "grpc-server",
 	reflect.TypeFor[kubernetes.Client]():   "kubernetes-client",
 	reflect.TypeFor[kubernetes.Selector](): "kubernetes-selector",
 	reflect.TypeFor[struct {

@@ -23,7 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/components/componenttest"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 const writersConfig = `
@@ -127,7 +127,7 @@ func (r *itemReceiver) hasAll(names []string) bool {
 
 // The writers panic when they report the outage, and are reloaded before it ends.
 func TestAcceptedItemsSurviveAPanicAndAReloadDuringAnOutage(t *testing.T) {
-	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testport.Reserve(t))
+	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testnet.ReservePort(t))
 	server := httptest.NewServer(receiver)
 	defer server.Close()
 	registry := prometheus.NewRegistry()

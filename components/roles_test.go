@@ -7,7 +7,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -53,7 +52,7 @@ func TestEachTypeDeclaresTheRoleOfItsWiring(t *testing.T) {
 
 func TestTraitsAgreeWithArguments(t *testing.T) {
 	for _, k := range All() {
-		f := func(name string, declared trait.Set, want bool) {
+		f := func(name string, declared component.Traits, want bool) {
 			t.Helper()
 			if k.Traits.Has(declared) != want {
 				t.Errorf("%s: trait.%s is %t; want %t", k.Name, name, !want, want)
@@ -61,15 +60,15 @@ func TestTraitsAgreeWithArguments(t *testing.T) {
 		}
 		has := func(names ...string) bool { return hasAnyField(k.Arguments(), names...) }
 
-		f("Scrapes", trait.Scrapes, k.Role.IsSource() && has("scrape_interval", "scrape"))
-		f("NamesScrapeJob", trait.NamesScrapeJob, has("scrape_interval") && has("job_name"))
-		f("HasRules", trait.HasRules, hasAnyField(k.Exports, "rules"))
-		f("HasStages", trait.HasStages, has("stage.json"))
-		f("ConvertsSamples or ConvertsLines", trait.ConvertsSamples|trait.ConvertsLines,
+		f("Scrapes", component.Scrapes, k.Role.IsSource() && has("scrape_interval", "scrape"))
+		f("NamesScrapeJob", component.NamesScrapeJob, has("scrape_interval") && has("job_name"))
+		f("HasRules", component.HasRules, hasAnyField(k.Exports, "rules"))
+		f("HasStages", component.HasStages, has("stage.json"))
+		f("ConvertsSamples or ConvertsLines", component.ConvertsSamples|component.ConvertsLines,
 			hasAnyField(k.Exports, "receiver") && has("output"))
 
 		if k.Role != accounting.RoleProcessor && k.Role != accounting.RoleConverter {
-			f("RunsOffline", trait.RunsOffline, false)
+			f("RunsOffline", component.RunsOffline, false)
 		}
 	}
 }

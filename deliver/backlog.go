@@ -18,7 +18,7 @@ type backlog struct {
 	signal Signal
 
 	// These are set by openQueue.
-	queue     *queue.Log
+	queue     *queue.Queue
 	firstSeq  uint64 // number of the first record that no other process has sent
 	endAtOpen uint64 // number of the first record that this process has written
 

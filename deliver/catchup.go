@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 )
 
 // The lanes of a backlog were chosen when it was written, so they are too few for a receiver that
@@ -118,7 +117,7 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 			newest:   f.records[len(f.records)-1].written,
 			resent:   d.backlog.isResent(f.records[0]),
 			isRepeat: f.isRepeat,
-			class:    congestion.CatchUp,
+			class:    CatchUpRequest,
 			evidence: d.sender.loadEvidence(f.records[0].tenant),
 			onStuck:  func() { d.requestRestart(startLanes) },
 			trySkip:  d.trySkip,

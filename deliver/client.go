@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
@@ -23,7 +22,7 @@ type receiverClient struct {
 	retries  *cell.Cell[struct{}] // set by RetryNow
 	hurried  *cell.Cell[uint64]   // earlier records do not wait for others; set by Hurry
 	gate     *gate
-	flow     *congestion.Flow
+	flow     *LimiterFlow
 	size     sizeLimit
 	load     senderStats
 
@@ -117,7 +116,7 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 	}
 
 	start := time.Now()
-	ending := congestion.Failed
+	ending := RequestFailed
 	defer func() { c.flow.Release(start, sumPayloads(recs), ending) }()
 
 	c.sent.recordRequest(j.newest)
@@ -129,10 +128,10 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 	elapsed := time.Since(start)
 	isProcessed := a.isAccepted() || a.isFromReceiver()
 	if isProcessed {
-		ending = congestion.Processed
+		ending = RequestProcessed
 		c.load.partLatency.Store(int64(elapsed))
 	} else if a.TimedOut {
-		ending = congestion.TimedOut
+		ending = RequestTimedOut
 	}
 
 	// The small requests of a search say nothing about the lanes.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 )
 
 // idleSenderTime is how long a goroutine waits for another lane. A new goroutine has to grow its stack,
@@ -221,7 +220,7 @@ func (d *dispatcher) sendBatch(ctx context.Context, ln *lane, list []queuedRecor
 
 	// The lanes of different tenants must not wait for each other.
 	if j.isLate(d.client.latency()) && !d.client.hasManyTenants.Load() {
-		j.class = congestion.CatchUp
+		j.class = CatchUpRequest
 	}
 
 	if err := d.sender.deliverRecords(ctx, recs, j); err != nil {

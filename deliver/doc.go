@@ -1,7 +1,7 @@
 // Package deliver sends the records of an on-disk queue to a receiver. It is the common delivery
 // engine of metrics, profiles, logs and OTLP.
 //
-//	records ─► queue.Log ─► lanes ─► Signal.Post ─► accepted, or its valid part is stored: acknowledge
+//	records ─► queue.Queue ─► lanes ─► Signal.Post ─► accepted, or its valid part is stored: acknowledge
 //	                                                failed: back off and retry, or move to another queue
 //	                                                rejected whole: search for the valid part
 //	                                                too old: find the limit, discard older records
@@ -38,7 +38,7 @@
 // The lanes of a backlog were chosen when it was written. If they are too few for the receiver's
 // latency, the Endpoint regroups the backlog by series and sends it with up to Settings.MaxSenders
 // requests at a time (catchup.go). After a rate limit it sends one request at a time, and after
-// timeouts as many as its congestion.Limiter allows.
+// timeouts as many as its Limiter allows.
 //
 // # Invariants
 //

@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/base/vfs"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -78,7 +77,7 @@ type Config struct {
 	Splitter Splitter
 
 	// Limiter limits concurrent requests after timeouts, together with other endpoints. It may be nil.
-	Limiter *congestion.Limiter
+	Limiter *Limiter
 
 	Budget *queue.Budget // caps the disk space together with other endpoints; may be nil
 	Resent bool          // another node may have sent the records before: see InheritSent
@@ -137,7 +136,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		hurried: cell.New[uint64](0),
 		gate:    newGate(),
 		sent:    &e.backlog.sent,
-		flow:    cmp.Or(cfg.Limiter, &congestion.Limiter{}).NewFlow(),
+		flow:    cmp.Or(cfg.Limiter, &Limiter{}).NewFlow(),
 	}
 	e.client.configure(s)
 
@@ -159,7 +158,7 @@ func (e *Endpoint) Configure(s Settings) { e.client.configure(s) }
 
 // Open opens the queue, and retries while another process has locked it. It returns nil if ctx is
 // done first.
-func (e *Endpoint) Open(ctx context.Context) *queue.Log {
+func (e *Endpoint) Open(ctx context.Context) *queue.Queue {
 	for {
 		err := e.backlog.openQueue()
 		if err == nil {
@@ -177,13 +176,13 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	return e.backlog.queue
 }
 
-// Append writes records to the queue, which must be open: see queue.Log.Append.
+// Append writes records to the queue, which must be open: see queue.Queue.Append.
 func (e *Endpoint) Append(recs ...queue.Record) error {
 	e.backlog.noteAppend(recs)
 	return e.backlog.queue.Append(recs...)
 }
 
-// AppendToDisk is like Append, but never buffers in memory: see queue.Log.AppendToDisk.
+// AppendToDisk is like Append, but never buffers in memory: see queue.Queue.AppendToDisk.
 func (e *Endpoint) AppendToDisk(recs ...queue.Record) error {
 	e.backlog.noteAppend(recs)
 	return e.backlog.queue.AppendToDisk(recs...)

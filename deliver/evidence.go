@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // A server error, or a rejection without a reason, may come from an outage or from single items. Only
@@ -13,8 +13,8 @@ import (
 
 // evidence holds the facts about one tenant. It is safe for concurrent use.
 type evidence struct {
-	accepted atomictime.Time // start of the latest accepted request
-	found    atomictime.Time // when a failure was last traced to items
+	accepted syncs.AtomicTime // start of the latest accepted request
+	found    syncs.AtomicTime // when a failure was last traced to items
 }
 
 // maxEvidence is twice the default limit on tenants. The evidence of further ones is found again.

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -172,7 +171,7 @@ func (r Reply) Answer(o Outcome, b Blame) Answer {
 	a.Failure = r.classifyFailure()
 	a.Text = Reason(r.Status, a.Failure.Detail, r.Err)
 
-	a.TimedOut = congestion.IsTimeout(r.Err) || r.Status == http.StatusRequestTimeout || r.Status == http.StatusGatewayTimeout
+	a.TimedOut = IsTimeout(r.Err) || r.Status == http.StatusRequestTimeout || r.Status == http.StatusGatewayTimeout
 	a.Throttled = o == Failed && r.Status == http.StatusTooManyRequests
 	if o.isFailure() {
 		a.RetryAfter = r.RetryAfter

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/divvy-collector/divvy/deliver/congestion"
 )
 
 // A result is the response that has ended the attempts to send a batch.
@@ -82,7 +80,7 @@ func (d *delivery) sendOnce(ctx context.Context) (done bool, err error) {
 
 	attempt := d.job
 	if r.TimedOut {
-		attempt.class = congestion.Retry
+		attempt.class = RetryRequest
 	}
 
 	sent, err := d.client.postGated(ctx, r.batch, attempt, d.newTry())

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
@@ -20,7 +20,7 @@ const mixedFile = "mixed.v1"
 type mixedState struct {
 	fs   vfs.FS
 	path string
-	at   atomictime.Time
+	at   syncs.AtomicTime
 }
 
 func loadMixedState(fs vfs.FS, path string) *mixedState {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
@@ -42,7 +41,7 @@ type job struct {
 	cause       *Answer   // the response that a search examines; nil outside searches
 	searchAfter time.Time // until then, failures are only retried
 
-	class    congestion.Class // decides whether a request waits after timeouts
+	class    RequestClass // decides whether a request waits after timeouts
 	evidence *evidence
 	ahead    *lookahead // nil in a window
 

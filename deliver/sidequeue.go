@@ -59,7 +59,7 @@ func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) err
 
 // readSideQueue returns the unsettled pieces as one record for each series, and the numbers of all
 // records. A side queue has at most 64 MiB.
-func (c *batchCodec) readSideQueue(side *queue.Log) (recs []queue.Record, seqs []uint64) {
+func (c *batchCodec) readSideQueue(side *queue.Queue) (recs []queue.Record, seqs []uint64) {
 	waiting := map[uint64][]Piece{} // by series
 	for entry, ok := side.TryNext(); ok; entry, ok = side.TryNext() {
 		seqs = append(seqs, entry.Seq)

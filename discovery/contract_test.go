@@ -13,8 +13,8 @@ import (
 
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/discovery"
 	"github.com/divvy-collector/divvy/discovery/discoverytest"
-	"github.com/divvy-collector/divvy/discovery/lists"
 )
 
 // encodeGroup returns one target group in the JSON format of file and HTTP discovery.
@@ -33,7 +33,7 @@ func TestFileProviderContract(t *testing.T) {
 	discoverytest.TestProvider(t, func(t *testing.T) discoverytest.Source {
 		path := filepath.Join(t.TempDir(), "targets.json")
 		return discoverytest.Source{
-			Config: &lists.Files{Paths: []string{path}, Every: 20 * time.Millisecond},
+			Config: &discovery.Files{Paths: []string{path}, Every: 20 * time.Millisecond},
 			Set: func(t *testing.T, addresses ...string) {
 				t.Helper()
 				next := path + ".next"
@@ -59,7 +59,7 @@ func TestHTTPProviderContract(t *testing.T) {
 		}))
 		t.Cleanup(srv.Close)
 		return discoverytest.Source{
-			Config: &lists.Server{URL: srv.URL, Every: 20 * time.Millisecond, HTTP: config.DefaultHTTPClientConfig},
+			Config: &discovery.Server{URL: srv.URL, Every: 20 * time.Millisecond, HTTP: config.DefaultHTTPClientConfig},
 			Set:    func(_ *testing.T, addresses ...string) { body.Store(encodeGroup(addresses)) },
 		}
 	})

@@ -1,5 +1,6 @@
-// Package discovery finds targets. It runs the discoverers of the Prometheus libraries, one
-// Provider for each discovery component, and converts their target groups into lists of targets.
+// Package discovery finds targets. It runs the discoverers of the Prometheus libraries and its own for
+// files and HTTP, one Provider for each discovery component, and converts their target groups into
+// lists of targets.
 //
 //	discoverer ─► groups by source ─► list of targets, at most every 5 s ─► Publish
 //

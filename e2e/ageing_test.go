@@ -41,7 +41,7 @@ var lastingNodes = []string{"a", "b"}
 // The load is constant, while targets, series, tenants, files, components, nodes and credentials keep changing
 // and the receivers have outages. No data is lost, and the use of resources levels off.
 func TestAgeing(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	a := &ageingCluster{
 		cluster:     newCluster(t, 2),
 		third:       2,

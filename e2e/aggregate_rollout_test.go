@@ -10,7 +10,7 @@ import (
 
 // Raw series pass until the last node has loaded the component, and again as soon as the first removes it.
 func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 
 	a := startRawShop(t)
@@ -24,7 +24,7 @@ func TestAggregationIsRolledOutWithReloadsAndRolledBack(t *testing.T) {
 }
 
 func TestAggregatesAreExactThroughARollbackAnUpgradeAndAStop(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	forEachRelease(t, oldestPeer, checkAggregatesThroughRollback)
 }
 

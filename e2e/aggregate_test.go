@@ -49,7 +49,7 @@ func TestAggregatesAreExactThroughChurnRestartsAnOutageAndAKill(t *testing.T) {
 // The same holds with the default delay, a slow receiver, loans, reloads, a restart of all nodes, and
 // the return of a killed node with its old state.
 func TestAggregatesAreExactThroughLoansReloadsAndARestartOfAllNodes(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 	a := newAggregateCluster(t, aggregateTiming{scrape: 5 * time.Second, interval: 10 * time.Second, delay: 15 * time.Second})
 	for _, name := range aggregateNodes {

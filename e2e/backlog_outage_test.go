@@ -64,7 +64,7 @@ func TestKillOfAJoiningNodeDuringOutageLosesNoSamples(t *testing.T) {
 // Each change happens alone, so that no later change can repair its damage. The node with the
 // newest samples of the moved targets is the first to reach Prometheus again.
 func TestSingleChangeDuringOutageLosesNoSamples(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 	f := func(name string, nodes []string, change func(*backlogCluster)) {
 		t.Run(name, func(t *testing.T) {

@@ -95,7 +95,7 @@ func upgradeWithLoans(t *testing.T, old release) {
 // A ckit node, as in Alloy, joins nodes that have loans. It gets its share, which no other node
 // scrapes, and each remaining target is scraped once.
 func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}

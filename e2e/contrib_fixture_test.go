@@ -56,7 +56,7 @@ type contribFixture struct {
 
 // compareWithCollector checks that each case gives the same output in a Collector and in divvy.
 func compareWithCollector(t *testing.T, target string, cases []contribCase) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	collector := buildProgram(t, target)
 	t.Parallel()
 

@@ -47,7 +47,7 @@ func (s *spanRecorder) Export(ctx context.Context, r ptraceotlp.ExportRequest) (
 }
 
 func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	collector := buildProgram(t, ".cache/otelcol")
 	t.Parallel()
 	const spans = 20

@@ -20,7 +20,7 @@ import (
 // Every number, size and duration gets 0, -1, the smallest and huge values. With each value that
 // is valid the component runs, first with a server that works and then with one that fails.
 func TestEveryValidExtremeValueRuns(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	if !enterSandbox(t) {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 // A hundred nodes use half of two cores at rest, and all of them after each change. Scrapes may then be late,
 // so they have the usual interval and timeout.
 func TestAHundredNodesCostNoMoreEachAndMissNoSlot(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	c := newCluster(t, 100)
 	c.interval = 15 * time.Second
 

@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/testkit/testbed"
 	"github.com/divvy-collector/divvy/testkit/testcert"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // Two members read lines while Loki is down. One reloads, the other is killed and comes back.
@@ -95,7 +95,7 @@ func writeToLoki(fx *fixture) string {
 // Spans pass OTLP, Kafka and OTLP. First the broker is down, then the receiver, and divvy is killed in both.
 func TestKafkaSpansSurviveOutagesAndKills(t *testing.T) {
 	t.Parallel()
-	o, port := newOtelFixture(t), testport.Reserve(t)
+	o, port := newOtelFixture(t), testnet.ReservePort(t)
 	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.exporter.kafka.out") + fmt.Sprintf(`
 		otelcol.exporter.kafka "out" {
 			brokers = ["127.0.0.1:%[1]d"]

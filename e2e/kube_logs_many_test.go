@@ -13,7 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 	"github.com/divvy-collector/divvy/testkit/kubetest"
 	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/testkit/testbed"
@@ -73,7 +73,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	t.Parallel()
 	n := *logContainers
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
-	receiver, api := loki.New(loki.Config{}), kubeletfake.New()
+	receiver, api := loki.New(loki.Config{}), kubefake.NewKubelet()
 	sink := fx.serve(fx.host+":23100", receiver)
 	defer sink.Close()
 	web := httptest.NewUnstartedServer(api)
@@ -81,7 +81,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	web.StartTLS()
 	t.Cleanup(web.Close) // after divvy has exited
 	var targets strings.Builder
-	var list []*kubeletfake.Container
+	var list []*kubefake.Container
 	for i := range n {
 		c := api.Add("logs", fmt.Sprintf("p%04d", i), corev1.RestartPolicyAlways, "app")[0]
 		c.Start()

@@ -30,7 +30,7 @@ prometheus.scrape "program" {
 `
 
 func TestKubernetesStateEqualsKubeStateMetrics(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 	api := kubetest.Start(t)
 	installManifests(t, api)

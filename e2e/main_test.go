@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 var (
@@ -38,11 +38,11 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	flag.Set("test.parallel", fmt.Sprint(*atOnce))
 	if *binary != "" || *racy {
-		integration.Enable()
+		testenv.EnableIntegration()
 	}
 
 	var dir string
-	runsBinary := integration.IsEnabled() && !testing.Short() && runtime.GOOS == "linux"
+	runsBinary := testenv.IsIntegrationEnabled() && !testing.Short() && runtime.GOOS == "linux"
 	if runsBinary && *binary == "" {
 		var err error
 		if dir, err = buildBinary(); err != nil {
@@ -67,8 +67,8 @@ func requireBinary(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
 	}
-	integration.Require(t, "the built binary")
-	integration.RequireLinux(t, "further loopback addresses, /proc and namespaces")
+	testenv.RequireIntegration(t, "the built binary")
+	testenv.RequireLinux(t, "further loopback addresses, /proc and namespaces")
 }
 
 // buildBinary builds divvy into a new directory and points binary to it.

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/testkit/receivers"
 	"github.com/divvy-collector/divvy/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/testkit/testbed"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A manualPage is a page whose commands are tested.
@@ -115,7 +115,7 @@ var makeCommand = regexp.MustCompile(`(?m)^ *make ([\w-]+)`)
 
 // All blocks, also those that are not run, have a valid syntax and name existing targets of make.
 func TestCommandsOfTheManualAreWellFormed(t *testing.T) {
-	integration.Require(t, "bash")
+	testenv.RequireIntegration(t, "bash")
 	makefiles := readMakefiles(t)
 
 	for _, page := range manualPages {

@@ -116,7 +116,7 @@ func TestNewCredentialsCostNoSlot(t *testing.T) {
 
 // These are the three rolling restarts of the manual.
 func TestAddingASecretCostsNoSlot(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	names := []string{"a", "b", "c"}
 	c, from := startCluster(t, names...)
 

@@ -30,7 +30,7 @@ func TestOtelPlannedChangesSplitNoTrace(t *testing.T) {
 // Several changes fall into one decision_wait. In a fast rollout a node stops as soon as the
 // previous one is ready, so that a join and a leave take effect almost together.
 func TestOtelRollingRestartSplitsNoTrace(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 	f := func(decisionWait time.Duration, keepsDisks, isFast, hasOutage bool) {
 		t.Run(fmt.Sprintf("wait=%s,disks=%t,fast=%t,outage=%t", decisionWait, keepsDisks, isFast, hasOutage), func(t *testing.T) {
@@ -63,7 +63,7 @@ func TestOtelRollingRestartSplitsNoTrace(t *testing.T) {
 
 // Node a leaves. When its traces move, it is killed or a node that receives them is.
 func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 	for _, victim := range []string{"a", "b"} {
 		t.Run(victim, func(t *testing.T) {
@@ -88,7 +88,7 @@ func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
 
 // The nodes are upgraded from a release one by one, and then rolled back.
 func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	forEachRelease(t, oldestPeer, upgradeSamplers)
 }
 
@@ -113,7 +113,7 @@ func upgradeSamplers(t *testing.T, old release) {
 
 // Node b is killed soon after it has transferred spans, and a release replays its queue.
 func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	old := buildRelease(t, oldestPeer)
 	t.Parallel()
 	s := newSamplingCluster(t, 10*time.Second)

@@ -29,7 +29,7 @@ const containerMiB = 256
 
 // Each node gets every kind of overload at every listener, while one target has two million series.
 func TestOverloadedNodesStayWithinTheirMemoryAndMissNoSlot(t *testing.T) {
-	testenv.Require(t) // the packages of the listeners test their limits in make ci
+	testenv.RequireLong(t) // the packages of the listeners test their limits in make ci
 	c, names := newCluster(t, 3), []string{"a", "b", "c"}
 	var exploded atomic.Bool
 	var page []byte

@@ -16,7 +16,6 @@ import (
 
 	"github.com/divvy-collector/divvy/testkit/dockerfake"
 	"github.com/divvy-collector/divvy/testkit/kubefake"
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
 )
 
 // positionCases has the positions of the loki.source components. The second program has a new
@@ -282,11 +281,11 @@ loki.source.docker "in" {
 // configurePodLog starts an API server with the first n lines of a container's log and
 // configures loki.source.kubernetes for it.
 func configurePodLog(s *storageFixture, label string, n int) {
-	api := kubeletfake.New()
+	api := kubefake.NewKubelet()
 	container := api.Add("shop", "cart", corev1.RestartPolicyAlways, "web")[0]
 	container.Start()
 	for i, second := range []int{1, 10, 20, 20, 20, 21}[:n] {
-		container.Put(kubeletfake.Record{At: storageTime(second), Text: fmt.Sprint("line ", i+1)})
+		container.Put(kubefake.LogRecord{At: storageTime(second), Text: fmt.Sprint("line ", i+1)})
 	}
 	server := httptest.NewServer(api)
 	s.t.Cleanup(server.Close)

@@ -35,7 +35,7 @@ func isAtLeast(release, oldest string) bool {
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	if commit != latestRelease {
-		testenv.Require(t)
+		testenv.RequireLong(t)
 	}
 	return buildProgram(t, testenv.Pick(".cache/rebuilt-", ".cache/divvy-")+commit)
 }

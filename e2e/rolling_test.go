@@ -93,7 +93,7 @@ func TestRollingRestartOfTwentyNodesCostsNoSlot(t *testing.T) {
 func TestRollingRestartOfFiftyNodesCostsNoSlot(t *testing.T) { restartInBatches(t, 50, 1) }
 
 func restartInBatches(t *testing.T, nodes, rounds int) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	names := nameNodes(nodes)
 	c := newCluster(t, len(names)) // not in parallel: the nodes use most of the machine
 	launched := time.Now()

@@ -60,7 +60,7 @@ func TestSoakLosesNoAcceptableSamples(t *testing.T) {
 // A fifth of the series is always rejected for its labels. After the first minute that adds at most
 // half to the number of requests.
 func TestSoakSteadyRejectionCostsFewRequests(t *testing.T) {
-	testenv.Require(t) // metrics/remotewrite checks the same in virtual time
+	testenv.RequireLong(t) // metrics/remotewrite checks the same in virtual time
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()

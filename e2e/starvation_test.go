@@ -69,7 +69,7 @@ func TestPausesOfAllNodesCostNoSlot(t *testing.T) {
 }
 
 func TestStarvedClustersStoreTheirSlotsInPrometheus(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	f := func(nodes int, pause, period time.Duration) {
 		t.Run(fmt.Sprint(nodes, " nodes ", pause, " of ", period), func(t *testing.T) {
 			t.Parallel()
@@ -289,7 +289,7 @@ func (c *cluster) checkShortage() (codes []condition.Code) {
 // Each node may use the CPU time for half of the scrapes of a fifth of the targets. The single nodes run
 // beside the cluster, because the speed of a machine varies.
 func TestStarvedClusterDeliversAsManySlotsAsSingleNodes(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 
 	var limit float64
 	t.Run("single nodes stay current", func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 // forEachExtent runs a test for a fault on one, two and all of three nodes.
 func forEachExtent(t *testing.T, test func(c *cluster, names, faulty []string)) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	t.Parallel()
 
 	names := nameNodes(3)
@@ -68,7 +68,7 @@ var memoryRejection = regexp.MustCompile(`(?m)^divvy_memory_rejections_total\{.*
 
 // The faulty nodes have a target of their own that exceeds their memory.
 func TestStarvedClustersWithoutMemoryMissNoSlot(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 
 	var page []byte
 	for i := range 1_000_000 {

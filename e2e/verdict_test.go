@@ -26,7 +26,7 @@ loki.write "out" {
 // Just after an incident, four nodes are restarted five times each. Two of the rounds roll out a new
 // configuration.
 func TestTwentyRestartsCauseNoProblem(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	names := nameNodes(4)
 	c := &flowCluster{cluster: newCluster(t, len(names))}
 	logs := c.serve(c.host+":24418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

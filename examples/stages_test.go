@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/testkit/reference"
 	"github.com/divvy-collector/divvy/try/rules"
 	"github.com/divvy-collector/divvy/try/sandbox"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 // A stageExample is the example below the heading of a stage.
@@ -44,7 +44,7 @@ var stageExamplePattern = regexp.MustCompile("(?s)^[^\n]+\n\n" +
 
 func TestEveryStageHasAnExampleWithItsResult(t *testing.T) {
 	page, _ := docs.ReadPage("reference/loki.process")
-	texts := refpage.Parse(page).BlockTexts
+	texts := manual.ParseReference(page).BlockTexts
 
 	t.Chdir(t.TempDir())
 	writeCityDatabase(t)

@@ -7,13 +7,13 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 )
 
 // followKubeconfig returns a configuration whose requests use the current credentials of a kubeconfig
 // file. client-go follows the files that a kubeconfig names, but not the credentials in it.
 func followKubeconfig(path string) (*rest.Config, error) {
-	version := namedfiles.StatFile(path)
+	version := filewatch.StatFile(path)
 	server, transport, err := loadKubeconfig(path)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ type kubeconfigTransport struct {
 	server string
 
 	mu      sync.Mutex
-	version namedfiles.Version // of the file when it was last usable
+	version filewatch.Version // of the file when it was last usable
 	current http.RoundTripper
 }
 
@@ -59,7 +59,7 @@ func (t *kubeconfigTransport) loadTransport() http.RoundTripper {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	version := namedfiles.StatFile(t.path)
+	version := filewatch.StatFile(t.path)
 	if version == t.version {
 		return t.current
 	}

@@ -1,7 +1,7 @@
 // Package logs defines the types of the log pipeline: Entry, Stream, Origin, and Sink, the
 // interface between its stages.
 //
-//	tail, journal, syslog, receive … ─► process, relabel ─► push ─► queue.Log ─► HTTP
+//	tail, journal, syslog, receive … ─► process, relabel ─► push ─► queue.Queue ─► HTTP
 //
 // Lines are passed in batches by function calls: no stage has a goroutine, a channel or a map per
 // line. A line is a slice of the source's buffer, so a stage must copy it to retain it.

@@ -20,14 +20,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // startReceiver runs an OTLP/HTTP receiver until the test ends, and returns its URL. The name of a
 // span selects the error in errs with which it is rejected.
 func startReceiver(t *testing.T, factory func() component.Factory, errs map[string]error) string {
 	t.Helper()
-	addr := testport.ReserveAddr(t)
+	addr := testnet.ReserveAddr(t)
 	cfg := factory().CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(map[string]any{"protocols": map[string]any{"http": map[string]any{"endpoint": addr}}}).Unmarshal(cfg); err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -41,7 +40,7 @@ func convertError(err error) Reply {
 		Code:     "otlp_Unknown",
 		Text:     status.HidePasswords(err.Error()),
 		Unheard:  true,
-		TimedOut: congestion.IsTimeout(err),
+		TimedOut: deliver.IsTimeout(err),
 	}
 	if consumererror.IsPermanent(err) {
 		a.Outcome = deliver.Rejected

@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -106,7 +105,7 @@ func (p *Pipeline) TracePassage() *accounting.Passage {
 			Ledger:        ledger,
 			IsRelay:       p.IsRelay(id),
 			IsUnconnected: slices.Contains(unconnected, id),
-			MayDefer:      kind.Traits.Has(trait.Defers),
+			MayDefer:      kind.Traits.Has(component.Defers),
 			UsesOTLP:      kind.Data == live.OpenTelemetry || kind.Role == accounting.RoleConverter,
 			Exit:          findExit(kind),
 		})
@@ -120,9 +119,9 @@ func findExit(k component.Kind) accounting.Unit {
 	writes := func(data string) bool { return k.Role == accounting.RoleWriter && k.Data == data }
 
 	switch {
-	case writes(live.Metrics), k.Traits.Has(trait.ConvertsSamples):
+	case writes(live.Metrics), k.Traits.Has(component.ConvertsSamples):
 		return accounting.Samples
-	case writes(live.Logs), k.Traits.Has(trait.ConvertsLines):
+	case writes(live.Logs), k.Traits.Has(component.ConvertsLines):
 		return accounting.Lines
 	case writes(live.Profiles):
 		return accounting.Profiles

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 )
 
 // credentialsInterval is the time between two checks of the files. A change is applied at the second
@@ -14,7 +14,7 @@ const credentialsInterval = 2 * time.Second
 // A credentialWatch follows the credentials that a component has read in one build or update. Only
 // followCredentials uses its fields.
 type credentialWatch struct {
-	files      *namedfiles.Watch
+	files      *filewatch.CredentialWatch
 	lastLogged string // the latest error
 }
 
@@ -24,11 +24,11 @@ func (i *instance) newCredentialWatch(args any) *credentialWatch {
 		return nil
 	}
 
-	files := namedfiles.FindCredentials(args)
+	files := filewatch.FindCredentials(args)
 	if len(files) == 0 {
 		return nil
 	}
-	return &credentialWatch{files: namedfiles.NewWatch(files)}
+	return &credentialWatch{files: filewatch.NewCredentialWatch(files)}
 }
 
 // followCredentials updates the components whose credentials change, until ctx is done. It polls

@@ -14,7 +14,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	textfile "github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -238,7 +238,7 @@ func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 		}
 	}
 
-	reading := lasting.Operation{
+	reading := accounting.Operation{
 		Conditions: i.env.Flow.Ledger().Conditions(),
 		Code:       condition.InputUnreadable,
 		Endpoint:   file,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/pipeline/gitclone/gittest"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // formatLibrary returns a library whose component "one" exports the string n.
@@ -66,7 +66,7 @@ func TestModuleThatWasNeverFetchedIsNotHealthy(t *testing.T) {
 }
 
 func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
-	integration.Require(t, "Git")
+	testenv.RequireIntegration(t, "Git")
 	repo := gittest.New(t)
 	repo.Commit("lib/a.alloy", formatLibrary("first"))
 	config := `

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -40,7 +40,7 @@ type instance struct {
 	hasCurrentSecrets bool
 
 	// files is the version of the named files before the latest build or update. Pipeline.loadLock guards it.
-	files namedfiles.Version
+	files filewatch.Version
 
 	// credentials watches the files that the latest build or update has cached. It is nil if there are none.
 	credentials atomic.Pointer[credentialWatch]
@@ -87,7 +87,7 @@ func componentPath(id string) string { return "/" + moduleID(id) }
 func (i *instance) build(args any) error {
 	i.unregisterMetrics()
 	i.hasCurrentSecrets = false // a rejected load may have staged another instance with this ID
-	i.files = namedfiles.Stat(args)
+	i.files = filewatch.StatArguments(args)
 	i.credentials.Store(i.newCredentialWatch(args))
 
 	g := i.newGeneration()
@@ -156,7 +156,7 @@ func (i *instance) update(args any) error {
 // callUpdate passes args to the component, and records the versions of the files that they name.
 func (i *instance) callUpdate(args any) error {
 	// These come first, so that the next check notices a concurrent write.
-	files := namedfiles.Stat(args)
+	files := filewatch.StatArguments(args)
 	credentials := i.newCredentialWatch(args)
 
 	if err := i.generation.supervisor.Call(func() error { return i.running.Update(args) }); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/diag"
 
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -48,7 +48,7 @@ func (s *stage) stageComponent(n *node) {
 			d.Text = n.ID() + " would stop working: " + d.Text
 			s.reportErrors(diag.Diagnostics{n.Locate(d)})
 		}
-	case !unchanged, s.readsFiles && namedfiles.Stat(args) != n.inst.files:
+	case !unchanged, s.readsFiles && filewatch.StatArguments(args) != n.inst.files:
 		s.updates = append(s.updates, stagedUpdate{n, args})
 	}
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -90,7 +89,7 @@ func (t *tree) recordCutOffs(now time.Time) {
 		deadEnds := slices.DeleteFunc(n.listReceivers(), func(r *node) bool { return !isDeadEnd[r] })
 		isDeadEnd[n] = len(deadEnds) >= count
 		n.inst.hasReachedWriter = n.inst.hasReachedWriter || !isDeadEnd[n]
-		onlyLendsRules := n.Kind.Traits.Has(trait.HasRules) && !hasSender[n]
+		onlyLendsRules := n.Kind.Traits.Has(component.HasRules) && !hasSender[n]
 		n.inst.isUnconnected.Store(count == 0 && !n.inst.hasReachedWriter && !onlyLendsRules)
 		isExplained[n] = slices.ContainsFunc(deadEnds, func(r *node) bool { return isExplained[r] })
 

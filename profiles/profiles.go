@@ -1,7 +1,7 @@
 // Package profiles defines the types of the profiles pipeline: Profile, and Sink, the interface
 // between its components.
 //
-//	scrape, receive ─► relabel ─► push ─► queue.Log ─► HTTP
+//	scrape, receive ─► relabel ─► push ─► queue.Queue ─► HTTP
 //
 // The pipeline does not decode a profile: it is bytes with labels, and rules apply only to the
 // labels. The server interprets some labels: __name__ is the profile type, such as process_cpu or

@@ -136,7 +136,7 @@ func (f *fanout) addLocked(list []Handle) int {
 	return len(f.series) - 1
 }
 
-// Route implements rename.Router.
+// Route implements RenameRouter.
 func (f *fanout) Route(h Handle, visit func(Sink, Handle)) bool {
 	var list []Handle
 	f.mu.RLock()

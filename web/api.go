@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/excerpt"
+	"github.com/divvy-collector/divvy/web/ui"
 )
 
 // componentJSON is a component as the API shows it. Lists are never null.
@@ -93,7 +93,7 @@ func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error
 			continue
 		}
 
-		short, lengths := excerpt.Of(part.value, limit)
+		short, lengths := ui.Excerpt(part.value, limit)
 		if len(lengths) > 0 {
 			if out.Shortened == nil {
 				out.Shortened = map[string]map[string]int{}

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/listener"
 )
 
@@ -39,8 +39,8 @@ type Listener struct {
 
 // An accessConfig is the loaded form of the http block. It is immutable.
 type accessConfig struct {
-	opts    Options            // as applied, for Refresh
-	files   namedfiles.Version // of opts
+	opts    Options           // as applied, for Refresh
+	files   filewatch.Version // of opts
 	peerCAs []byte
 	tls     *tls.Config    // nil: plain HTTP
 	userCAs *x509.CertPool // nil: the TLS handshake alone verifies users' certificates
@@ -101,7 +101,7 @@ func (l *Listener) Apply(opts Options) error {
 
 // applyLocked implements Apply. The caller must hold mu.
 func (l *Listener) applyLocked(opts Options) error {
-	next := &accessConfig{opts: opts, files: namedfiles.Stat(opts), peerCAs: l.peerCAs}
+	next := &accessConfig{opts: opts, files: filewatch.StatArguments(opts), peerCAs: l.peerCAs}
 	if opts.TLS != nil {
 		cfg, err := opts.TLS.loadConfig()
 		if err != nil {
@@ -136,7 +136,7 @@ func (l *Listener) Refresh() error {
 // IsOutdated reports whether the TLS files or the peers' authorities have changed since they were applied.
 func (l *Listener) IsOutdated() bool {
 	a := l.access.Load()
-	files := namedfiles.Stat(a.opts)
+	files := filewatch.StatArguments(a.opts)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,13 +17,13 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/listener"
-	"github.com/divvy-collector/divvy/base/supervise/panics"
+	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/member"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/autoscale"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/redact"
-	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/try/rules"
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
@@ -54,7 +54,7 @@ type Config struct {
 
 	// TrySnippet applies stages or OTTL statements to an input and describes the result. If it is
 	// nil, Try rules accepts only relabelling rules.
-	TrySnippet func(context.Context, snippet.Request) (string, error)
+	TrySnippet func(context.Context, rules.Snippet) (string, error)
 
 	// Scale returns the number of nodes that the cluster needs, or why it is not known. It may be nil.
 	Scale func() (autoscale.Result, error)
@@ -87,7 +87,7 @@ func New(cfg Config) *Server {
 	protocols.SetUnencryptedHTTP2(true)
 
 	s.http = &http.Server{
-		Handler:           panics.Log(s.rootHandler(), cfg.Log),
+		Handler:           supervise.LogHandlerPanics(s.rootHandler(), cfg.Log),
 		Protocols:         protocols,
 		ConnContext:       listener.TrackClient,
 		ReadHeaderTimeout: 30 * time.Second,

@@ -1,4 +1,5 @@
-// Package accounting counts the outcomes of the items that pass through a component.
+// Package accounting counts the outcomes of the items that pass through a component. It also registers
+// the metrics of a component, and reports its lasting faults.
 //
 //	component ── Add ──► Ledger ── Report ──► Balance ── Merge ──► pages, divvy fleet top
 //	pipeline ── Record ──┘  ├──── Diagnose ──► Finding ──────────► the list of problems

@@ -1,4 +1,5 @@
-// Package filewatch detects changes to local files.
+// Package filewatch detects changes to local files: those that a caller names, and those in the
+// arguments of a component.
 //
 // File system notifications are fast but unreliable: they are lost on network file systems, for
 // directories that do not exist yet, and when kernel limits are reached. Watch therefore also

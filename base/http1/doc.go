@@ -1,5 +1,6 @@
-// Package http1 parses the subset of HTTP/1.1 that ordinary responses use: a status line,
-// header fields, and a body that has a Content-Length or is chunked.
+// Package http1 has the parts that divvy's HTTP/1.1 clients share: the TLS handshake, and a parser for
+// the subset that ordinary responses use. That is a status line, header fields, and a body that has a
+// Content-Length or is chunked.
 //
 // It is for clients that read a response into their own buffer. Both the head and the chunks may be
 // incomplete, and are parsed without unnecessary copies.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 // reconnectInterval is a usual lifetime of DNS records, and keeps handshakes rare.
@@ -26,7 +26,7 @@ func NewPollingClient(cfg config.HTTPClientConfig, name string, options ...confi
 
 type reconnectingTransport struct {
 	next   http.RoundTripper
-	closed atomictime.Time
+	closed syncs.AtomicTime
 }
 
 func (t *reconnectingTransport) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -1,5 +1,5 @@
 // Package humanize formats times, durations and numbers for quick reading: short, usually with at most
-// three digits, and with a unit.
+// three digits, and with a unit. It also forms lists and plurals for sentences.
 //
 //	Ago(now, t)      3 s ago, in 12 s, never
 //	Span(d)          850 µs, 12 ms, 3.2 s, 5 min, 2 h 5 min, 3 d 4 h

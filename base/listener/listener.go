@@ -12,7 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 const (
@@ -43,7 +43,7 @@ type Listener struct {
 	cfg      Config
 	slots    chan struct{}
 	requests atomic.Int64
-	accepted atomictime.Time // time of the last connection
+	accepted syncs.AtomicTime // time of the last connection
 
 	open   context.Context // done after Close
 	cancel context.CancelFunc

@@ -1,4 +1,5 @@
-// Package listener opens and serves the sockets of all components.
+// Package listener opens and serves the sockets of all components, and reads HTTP requests within
+// their limits.
 //
 //	Follow ─► Retry ─► Sockets.Listen ───────► ServeHTTP, ServeConnections
 //	                   Sockets.ListenPacket ─► ServePackets

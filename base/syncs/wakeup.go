@@ -1,4 +1,5 @@
-// Package syncs has the operations on channels that only wake a goroutine.
+// Package syncs adds to package sync: the operations on channels that only wake a goroutine, and a
+// time that goroutines share.
 package syncs
 
 // Notify signals c without blocking. With a capacity of one, the signal stays pending until it is received,

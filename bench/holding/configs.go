@@ -70,7 +70,7 @@ func writeFile(dir string, first, end, substitute int) error {
 		if i == 0 {
 			n = substitute
 		}
-		labels := targets.Build(makePod(n))[0]
+		labels := targets.BuildPod(makePod(n))[0]
 		list[i] = map[string]any{"targets": []any{labels["__address__"]}, "labels": labels}
 		delete(labels, "__address__")
 	}

@@ -37,7 +37,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	target := targetlist.Pack(nil, targets.Build(makePod(*pods)))[0]
+	target := targetlist.Pack(nil, targets.BuildPod(makePod(*pods)))[0]
 	fmt.Printf("%d targets with %d labels of %d bytes\n\n", *pods, target.Len(), target.ByteSize())
 	fmt.Println("| scenario | CPU to start | anonymous memory at rest | after changes | CPU at rest | CPU for a change |\n|---|--:|--:|--:|--:|--:|")
 	for name := range strings.SplitSeq(*names, ",") {

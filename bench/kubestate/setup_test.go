@@ -13,7 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/bench/internal/nodes"
 	"github.com/divvy-collector/divvy/testkit/testbed"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // A setup is a group of processes that deliver the state of all objects to a receiver of their own.
@@ -57,14 +57,14 @@ scrape_configs:
 // startPeers starts kube-state-metrics, and vmagent with the flags of the main benchmark.
 func startPeers(b *testing.B, kubeconfig string) *setup {
 	s := newSetup(b)
-	pageAddr := testport.ReserveAddr(b)
-	pprofAddr := testport.ReserveAddr(b)
+	pageAddr := testnet.ReserveAddr(b)
+	pprofAddr := testnet.ReserveAddr(b)
 	host, port, _ := net.SplitHostPort(pageAddr)
 	pprofHost, pprofPort, _ := net.SplitHostPort(pprofAddr)
 	s.startProcess("kube-state-metrics", pprofAddr, ".cache/kube-state-metrics", "--kubeconfig="+kubeconfig,
 		"--host="+host, "--port="+port, "--telemetry-host="+pprofHost, "--telemetry-port="+pprofPort)
 
-	addr := testport.ReserveAddr(b)
+	addr := testnet.ReserveAddr(b)
 	offsetMillis := time.Now().Add(interval/2).UnixMilli() % interval.Milliseconds()
 	config := s.writeConfig(fmt.Sprintf(vmagentConfig, interval, offsetMillis, pageAddr))
 	s.startProcess("vmagent", addr, ".cache/vmagent", "-httpListenAddr="+addr, "-loggerLevel=WARN",

@@ -8,7 +8,7 @@ import (
 
 	kgzip "github.com/klauspost/compress/gzip"
 
-	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache/inflate"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 // A resetter is a reusable gzip reader.
@@ -46,11 +46,13 @@ type decoder struct {
 
 // listDecoders returns the implementations to compare.
 func listDecoders() []decoder {
-	bounded := new(inflate.Decoder)
+	bounded := new(scrapecache.GzipDecoder)
 	return []decoder{
 		{"standard", newDecodeFunc(new(gzip.Reader))},
 		{"klauspost", newDecodeFunc(new(kgzip.Reader))},
-		{"bounded", func(dst, src []byte) ([]byte, error) { return bounded.Gzip(dst, src, inflate.Bounds{Bytes: len(dst)}) }},
+		{"bounded", func(dst, src []byte) ([]byte, error) {
+			return bounded.Gzip(dst, src, scrapecache.GzipBounds{Bytes: len(dst)})
+		}},
 	}
 }
 

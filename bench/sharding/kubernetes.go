@@ -11,7 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/bench/internal/kubeobjects"
 	"github.com/divvy-collector/divvy/testkit/kubetest"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func (o options) buildLayout() kubeobjects.Layout {
@@ -39,7 +39,7 @@ subjects: [{kind: ServiceAccount, namespace: monitoring, name: collector}]
 
 // startKubernetes starts an API server and creates the nodes and the running pods.
 func startKubernetes(tb testing.TB, o options) *kubetest.Server {
-	integration.Enable()
+	testenv.EnableIntegration()
 	s := kubetest.Start(tb)
 	start := time.Now()
 	s.AddNamespace("monitoring", nil)

@@ -1,5 +1,5 @@
-// Package credentials parses the file with the cluster's secrets, and decides which of them a node uses while the
-// file changes. It does no I/O.
+// Package credentials holds the cluster's secrets and certificates, and decides which of them a node
+// uses while their files change. It does no I/O.
 //
 // The file has the secret with which the node signs, and further ones that it accepts:
 //

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/divvy-collector/divvy/cluster/lookup/route"
 )
 
 // Self configures how a node finds its advertise address. The zero value checks no interface.
@@ -72,7 +70,7 @@ func (s *Self) detectAddr(ctx context.Context) netip.Addr {
 	case !searchesMachine:
 		return cmp.Or(named, loopback)
 	case !named.IsGlobalUnicast():
-		routed := findRoutedAddr(slices.Concat(s.lookUpPeers(ctx), route.Defaults))
+		routed := findRoutedAddr(slices.Concat(s.lookUpPeers(ctx), DefaultRouteAddresses))
 		return cmp.Or(routed, named, s.findInterfaceAddr([]string{"all"}), loopback)
 	case s.PrefersRoute && hasAlternative(named):
 		// The first interface may be behind a NAT, as in many virtual machines.
@@ -104,7 +102,7 @@ func (s *Self) lookUpPeers(ctx context.Context) []string {
 // findRoutedAddr returns the first global address from which a destination is reached, or the zero Addr.
 func findRoutedAddr(destinations []string) netip.Addr {
 	for _, destination := range destinations {
-		if source := route.FindSource(destination); source.IsGlobalUnicast() {
+		if source := FindSource(destination); source.IsGlobalUnicast() {
 			return source
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/divvy-collector/divvy/cluster/credentials/certs"
+	"github.com/divvy-collector/divvy/cluster/credentials"
 )
 
 // Two keys are derived from the secret. memberlist encrypts and authenticates the gossip with the
@@ -140,7 +140,7 @@ func verifyClientCert(r *http.Request, authorities *x509.CertPool) error {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return errors.New("cluster routes require a client certificate")
 	}
-	return certs.VerifyChain(r.TLS.PeerCertificates, authorities)
+	return credentials.VerifyChain(r.TLS.PeerCertificates, authorities)
 }
 
 // firstLine returns the first line of b, at most 200 bytes.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 )
 
@@ -40,7 +40,7 @@ func newPeerClient(cfg *Config, state *clusterState, live *liveness, keys *keyri
 func newHTTPClient(cfg *Config) *http.Client {
 	t := &http.Transport{
 		DialContext:     cfg.Dial,
-		DialTLSContext:  tlsclient.NewHTTP2Dialer(cfg.Dial, cfg.TLS, cfg.CurrentCAs, dialTimeout),
+		DialTLSContext:  http1.NewHTTP2Dialer(cfg.Dial, cfg.TLS, cfg.CurrentCAs, dialTimeout),
 		IdleConnTimeout: idleTimeout,
 		Protocols:       new(http.Protocols),
 		HTTP2:           &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
@@ -49,7 +49,7 @@ func newHTTPClient(cfg *Config) *http.Client {
 	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
 
 	return &http.Client{
-		Transport:     tlsclient.Reconnecting(t, cfg.TLSGeneration),
+		Transport:     http1.Reconnecting(t, cfg.TLSGeneration),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/testkit/testenv"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // A ckitNode is a process of e2e/ckit: a node of the kind that Grafana Alloy
@@ -120,7 +119,7 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	if testing.Short() {
 		t.Skip("minutes")
 	}
-	integration.Require(t, "the module e2e/ckit")
+	testenv.RequireIntegration(t, "the module e2e/ckit")
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var keys []owner.Key
 	for range 500 {

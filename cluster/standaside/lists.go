@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
@@ -141,7 +141,7 @@ func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, 
 	if s != nil && 2*t.ahead > nodes {
 		s.isStale = s.isStale || now.Sub(s.since) >= patience
 		s.detail = fmt.Sprintf("%s has %s here, and most nodes have another list with %s",
-			component, words.Count(t.own.Count, "target"), words.Number(t.common.Count))
+			component, humanize.CountOf(t.own.Count, "target"), humanize.Number(t.common.Count))
 	}
 }
 

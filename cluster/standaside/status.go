@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 )
 
@@ -60,12 +60,12 @@ func (m *Monitor) Problem() string {
 		return s.Finding.String()
 	case s.Fault == roster.NoFault:
 		return fmt.Sprintf("stands aside until %s after a fault that is over (%s)",
-			words.Time(s.returnAt), Describe(s.cause))
+			humanize.TimeInUTC(s.returnAt), Describe(s.cause))
 	case time.Now().Before(s.asideAt):
-		return fmt.Sprintf("steps aside at %s because %s", words.Time(s.asideAt), s.Finding)
+		return fmt.Sprintf("steps aside at %s because %s", humanize.TimeInUTC(s.asideAt), s.Finding)
 	case time.Now().Before(s.returnAt):
 		return fmt.Sprintf("stands aside because %s; it returns when that is over, at %s at the earliest",
-			s.Finding, words.Time(s.returnAt))
+			s.Finding, humanize.TimeInUTC(s.returnAt))
 	default:
 		return fmt.Sprintf("stands aside because %s; it returns when that is over", s.Finding)
 	}

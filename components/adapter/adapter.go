@@ -1,5 +1,6 @@
-// Package adapter holds the arguments, exports, instances and live debugging code that the
-// adapters of several namespaces share.
+// Package adapter holds the code that the adapters of several namespaces share: arguments, exports,
+// instances and live debugging, the base of all writers, and the HTTP server of components that
+// listen.
 package adapter
 
 import (

@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/targetlist"
@@ -24,7 +23,7 @@ import (
 // Deduplicate returns the component type discovery.deduplicate.
 func Deduplicate() component.Kind {
 	return component.Of[deduplicateArguments, deduplicateExports]("discovery.deduplicate", newDeduplicator).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.ExportsOnBuild).Shows(live.Targets)
+		As(accounting.RoleProcessor, component.RunsOffline, component.ExportsOnBuild).Shows(live.Targets)
 }
 
 type deduplicateArguments struct {

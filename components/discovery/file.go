@@ -10,9 +10,8 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/adapter"
-	"github.com/divvy-collector/divvy/discovery/lists"
+	"github.com/divvy-collector/divvy/discovery"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -20,7 +19,7 @@ import (
 func File() component.Kind {
 	build := NewFinder(fileSDArguments.buildConfig)
 	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", build).
-		As(accounting.RoleDiscovery, trait.OnlyReads, trait.Discovers).Shows(live.Targets)
+		As(accounting.RoleDiscovery, component.OnlyReads, component.Discovers).Shows(live.Targets)
 }
 
 // fileSDArguments are the arguments of discovery.file: target groups in JSON
@@ -64,5 +63,5 @@ func validateFileSDPath(path string) error {
 }
 
 func (a fileSDArguments) buildConfig() sd.Config {
-	return &lists.Files{Paths: a.Files, Every: a.RefreshInterval}
+	return &discovery.Files{Paths: a.Files, Every: a.RefreshInterval}
 }

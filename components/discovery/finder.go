@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/discovery"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -130,5 +129,5 @@ func (f *Finder[A]) DebugInfo() any { return finderDebug{Problems: f.Provider.Pr
 // NewTargetsKind returns a component type that exports targets.
 func NewTargetsKind[A any](name string, build func(component.Env, A) (component.Instance[A], error)) component.Kind {
 	return component.Of[A, adapter.TargetsExport](name, build).
-		As(accounting.RoleDiscovery, trait.OnlyReads, trait.Discovers).Shows(live.Targets)
+		As(accounting.RoleDiscovery, component.OnlyReads, component.Discovers).Shows(live.Targets)
 }

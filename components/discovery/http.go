@@ -9,9 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/discovery/lists"
+	"github.com/divvy-collector/divvy/discovery"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -19,7 +18,7 @@ import (
 func HTTP() component.Kind {
 	build := NewFinder(httpSDArguments.buildConfig)
 	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", build).
-		As(accounting.RoleDiscovery, trait.OnlyReads, trait.Discovers).Shows(live.Targets)
+		As(accounting.RoleDiscovery, component.OnlyReads, component.Discovers).Shows(live.Targets)
 }
 
 // httpSDArguments are the arguments of discovery.http: target groups in JSON from a URL. A request
@@ -50,5 +49,5 @@ func (a *httpSDArguments) Validate() error {
 }
 
 func (a httpSDArguments) buildConfig() sd.Config {
-	return &lists.Server{URL: string(a.URL), Every: a.RefreshInterval, HTTP: a.HTTP.Prometheus()}
+	return &discovery.Server{URL: string(a.URL), Every: a.RefreshInterval, HTTP: a.HTTP.Prometheus()}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -23,7 +22,7 @@ import (
 // Relabel returns the component type discovery.relabel.
 func Relabel() component.Kind {
 	kind := component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.ExportsOnBuild, trait.HasRules).Shows(live.Targets)
+		As(accounting.RoleProcessor, component.RunsOffline, component.ExportsOnBuild, component.HasRules).Shows(live.Targets)
 	kind.Lint = func(a any) []component.Mistake { return lintMetricName(a.(targetRules)) }
 	return kind
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // FromCollector returns the component type prometheus.exporter.NAME, for divvy.Main. A is a struct
@@ -38,7 +37,7 @@ func FromCollector[A any](name string, open func(component.Env, A) (prometheus.C
 		return source, nil
 	}
 
-	k := exportercore.NewKind(name, openSource, trait.NamesInstance)
-	k.Traits &^= trait.OnlyReads // its side effects are unknown, so a trial leaves it out
+	k := exportercore.NewKind(name, openSource, component.NamesInstance)
+	k.Traits &^= component.OnlyReads // its side effects are unknown, so a trial leaves it out
 	return k
 }

@@ -20,12 +20,11 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Blackbox returns the component type prometheus.exporter.blackbox.
 func Blackbox() component.Kind {
-	return exportercore.NewKind("blackbox", openBlackbox, trait.NamesInstance)
+	return exportercore.NewKind("blackbox", openBlackbox, component.NamesInstance)
 }
 
 type blackboxArguments struct {

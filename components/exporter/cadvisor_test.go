@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // waitForKernelLog waits until the process has almost stopped allocating. The first instance reads
@@ -36,8 +36,8 @@ func readTotalAlloc() uint64 {
 
 // The state that one cAdvisor instance leaves behind does not break the next.
 func TestCadvisorExportsCgroupMetrics(t *testing.T) {
-	integration.RequireLinux(t, "cgroups")
-	integration.Require(t, "root and cgroups")
+	testenv.RequireLinux(t, "cgroups")
+	testenv.RequireIntegration(t, "root and cgroups")
 	if os.Getuid() != 0 {
 		t.Skip("cAdvisor wants to be root")
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/consul_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
-	"github.com/divvy-collector/divvy/discovery/sdguard/consulguard"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -89,6 +89,6 @@ func openConsul(env component.Env, a consulArguments) (*exportercore.Source, err
 		return nil, err
 	}
 
-	consulguard.Install(e)
+	sdguard.InstallForConsul(e)
 	return &exportercore.Source{Instance: host, Metrics: exportercore.NewMetricsHandler("consul_exporter", e)}, nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -19,7 +19,7 @@ func TestCredentialFilesAreWatched(t *testing.T) {
 
 	f := func(k component.Kind, args any) {
 		t.Helper()
-		if !k.CachesCredentials(args) || namedfiles.FindCredentials(args).Stat() != namedfiles.StatFile(path) {
+		if !k.CachesCredentials(args) || filewatch.FindCredentials(args).Stat() != filewatch.StatFile(path) {
 			t.Errorf("the file of %s is not watched", k.Name)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // The target has an in-memory address and the labels that dashboards expect.
@@ -170,7 +170,7 @@ func TestStopAbandonsHungSource(t *testing.T) {
 }
 
 func TestUnixServesTextFiles(t *testing.T) {
-	integration.RequireLinux(t, "the collectors of node_exporter")
+	testenv.RequireLinux(t, "the collectors of node_exporter")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.prom"), []byte("backup_done 1\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestUnixServesTextFiles(t *testing.T) {
 }
 
 func TestUnixCountsProcessesByDefault(t *testing.T) {
-	integration.RequireLinux(t, "the collectors of node_exporter")
+	testenv.RequireLinux(t, "the collectors of node_exporter")
 	startExporter(t, Unix(), "").scrape("", "node_processes_pids ", "node_processes_threads ", "node_processes_state{")
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 )
@@ -47,7 +46,7 @@ func (p *poller) run(ctx context.Context, interval time.Duration, log *slog.Logg
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 
-	fetching := lasting.Operation{
+	fetching := accounting.Operation{
 		Conditions: accounting.FromContext(ctx).Conditions(),
 		Code:       condition.InputUnreadable,
 		Endpoint:   "new metrics",

@@ -17,16 +17,15 @@ import (
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/exporters/kubestate"
-	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
+	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // KubeState returns the component type prometheus.exporter.kube_state.
 func KubeState() component.Kind {
 	return component.Of[kubeStateArguments, Exports]("prometheus.exporter.kube_state", newKubeState).
-		As(accounting.RoleExporter, trait.OnlyReads, trait.NamesInstance)
+		As(accounting.RoleExporter, component.OnlyReads, component.NamesInstance)
 }
 
 type kubeStateArguments struct {
@@ -120,7 +119,7 @@ func (k *kubeState) buildTarget(shard kubestate.Shard) args.Target {
 	labels["job"] = "kube-state-metrics" // the standard dashboards and alerts select it
 	labels["__param_shard"] = string(shard)
 	labels[kubestate.ShardLabel] = string(shard)
-	labels[lastpage.Label] = "true" // objects are also deleted while their target moves
+	labels[scrape.LastPageLabel] = "true" // objects are also deleted while their target moves
 	return args.FromMap(labels)
 }
 

@@ -16,12 +16,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/exporters/connguard/sqlguard"
+	"github.com/divvy-collector/divvy/exporters/connguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 func TestMain(m *testing.M) {
-	sqlguard.ReplaceDrivers() // as cmd/divvy does
+	connguard.ReplaceDrivers() // as cmd/divvy does
 
 	goleak.VerifyTestMain(m,
 		// Third-party exporters leave connections open until their idle timeout.

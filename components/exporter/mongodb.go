@@ -99,7 +99,7 @@ func openMongoDB(env component.Env, a mongodbArguments) (*exportercore.Source, e
 	}, env.Log)}, nil
 }
 
-// ListCredentialFiles implements namedfiles.Lister, for options of the URI such as tlsCAFile.
+// ListCredentialFiles implements filewatch.CredentialLister, for options of the URI such as tlsCAFile.
 func (a mongodbArguments) ListCredentialFiles() (paths []string) {
 	_, query, _ := strings.Cut(string(a.URI), "?")
 	options, _ := url.ParseQuery(query) // the driver reports errors

@@ -12,7 +12,7 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
-	"github.com/divvy-collector/divvy/exporters/connguard/sqlguard"
+	"github.com/divvy-collector/divvy/exporters/connguard"
 	"github.com/divvy-collector/divvy/exporters/sqlquery"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -89,7 +89,7 @@ func openMSSQL(env component.Env, a mssqlArguments) (*exportercore.Source, error
 
 	handler := exportercore.NewLazyHandler()
 	return &exportercore.Source{Instance: host, Metrics: handler, Run: func(ctx context.Context) {
-		db := sql.OpenDB(sqlguard.CatchLoginPanics(connector)) // connects at the first scrape
+		db := sql.OpenDB(connguard.CatchLoginPanics(connector)) // connects at the first scrape
 		defer db.Close()
 		db.SetMaxIdleConns(a.MaxIdle)
 		db.SetMaxOpenConns(a.MaxOpen)

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestUnreachableMSSQLIsDown(t *testing.T) {
-	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
+	address := "127.0.0.1:" + strconv.Itoa(testnet.ReservePort(t))
 	e := startExporter(t, MSSQL(), `connection_string = "sqlserver://me:hush@`+address+`?dial+timeout=1"
 		connection_name = "shop"`)
 	if got := e.targets[0]["instance"]; got != address {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // startMySQL starts a MariaDB server and returns its address.
@@ -25,7 +25,7 @@ func startMySQL(t *testing.T, flags ...string) string {
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port := strconv.Itoa(testport.Reserve(t))
+	port := strconv.Itoa(testnet.ReservePort(t))
 	cmd := exec.Command(server, "--no-defaults", data, tmp, "--port="+port, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "s"), "--performance-schema=ON")
 	cmd.Args = append(cmd.Args, flags...)
 	dropPrivileges(t, cmd, dir)
@@ -71,5 +71,5 @@ func TestMySQLExportsServerMetrics(t *testing.T) {
 }
 
 func TestUnreachableMySQLIsDown(t *testing.T) {
-	startExporter(t, MySQL(), `data_source_name = "u:p@tcp(127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`)/"`).scrape("", "mysql_up 0")
+	startExporter(t, MySQL(), `data_source_name = "u:p@tcp(127.0.0.1:`+strconv.Itoa(testnet.ReservePort(t))+`)/"`).scrape("", "mysql_up 0")
 }

@@ -14,11 +14,11 @@ import (
 
 	"github.com/gosnmp/gosnmp"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestDataSourceComesFromEnvironment(t *testing.T) {
-	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
+	address := "127.0.0.1:" + strconv.Itoa(testnet.ReservePort(t))
 	t.Setenv("MYSQLD_EXPORTER_DATA_SOURCE_NAME", "u:p@tcp("+address+")/")
 	e := startExporter(t, MySQL(), ``)
 	if instance := e.targets[0]["instance"]; !strings.Contains(instance, address) {
@@ -39,7 +39,7 @@ func TestDataSourceComesFromEnvironment(t *testing.T) {
 }
 
 func TestRedisCountsScrapesOnlyOnRequest(t *testing.T) {
-	address := `redis_addr = "127.0.0.1:` + strconv.Itoa(testport.Reserve(t)) + `"`
+	address := `redis_addr = "127.0.0.1:` + strconv.Itoa(testnet.ReservePort(t)) + `"`
 	if page := startExporter(t, Redis(), address).scrape("", "redis_up 0"); strings.Contains(page, "promhttp_") {
 		t.Errorf("scrapes are counted by default:%s", page)
 	}

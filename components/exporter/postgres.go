@@ -14,12 +14,11 @@ import (
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/postgres"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Postgres returns the component type prometheus.exporter.postgres.
 func Postgres() component.Kind {
-	return exportercore.NewKind("postgres", openPostgres, trait.NamesSharedInstance)
+	return exportercore.NewKind("postgres", openPostgres, component.NamesSharedInstance)
 }
 
 type postgresArguments struct {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // startPostgres starts a PostgreSQL server and returns its port.
@@ -27,7 +27,7 @@ func startPostgres(t *testing.T, flags ...string) string {
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port := strconv.Itoa(testport.Reserve(t))
+	port := strconv.Itoa(testnet.ReservePort(t))
 	cmd := exec.Command(server, "-D", data, "-p", port, "-F", "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=",
 		"-c", "shared_preload_libraries=pg_stat_statements")
 	cmd.Args = append(cmd.Args, flags...)
@@ -117,6 +117,6 @@ func testPostgresCollectors(t *testing.T, port string) {
 }
 
 func TestUnreachablePostgresIsDown(t *testing.T) {
-	e := startExporter(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`/x?sslmode=disable"]`)
+	e := startExporter(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testnet.ReservePort(t))+`/x?sslmode=disable"]`)
 	e.scrape("", "pg_up 0")
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // buildQuery returns the query string for the __param_ labels of a target.
@@ -93,7 +93,7 @@ func TestSNMPQueriesDevices(t *testing.T) {
 	if err := os.WriteFile(settings, []byte("rocommunity public 127.0.0.1\nrocommunity hush 127.0.0.1\nsysLocation here\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	address := testport.ReserveAddr(t)
+	address := testnet.ReserveAddr(t)
 
 	e := startExporter(t, SNMP(), fmt.Sprintf(`config = "{auths: {own: {community: hush, version: 2}}}"
 		config_merge_strategy = "merge"

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // Processes are reported in groups, even if their name is not valid UTF-8.
 func TestProcessExportsGroupMetrics(t *testing.T) {
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	sleep := findProgram(t, "sleep", "coreutils")
 	dir := t.TempDir()
 	for _, name := range []string{"nap", "gr\xfc\xdfe"} {

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // startRedis starts a server and returns its address.
 func startRedis(t *testing.T, flags ...string) string {
 	t.Helper()
-	port := strconv.Itoa(testport.Reserve(t))
+	port := strconv.Itoa(testnet.ReservePort(t))
 	flags = append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, flags...)
 	startServer(t, exec.Command(findProgram(t, "redis-server", "redis-server"), flags...), newDialCheck("tcp", "127.0.0.1:"+port))
 	return "127.0.0.1:" + port
@@ -131,9 +131,9 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 		t.Skip("a cluster takes seconds to form")
 	}
 	t.Parallel()
-	bus := strconv.Itoa(testport.Reserve(t))
+	bus := strconv.Itoa(testnet.ReservePort(t))
 	a := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", bus)
-	b := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(testport.Reserve(t)))
+	b := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(testnet.ReservePort(t)))
 	const login = "default:hush@"
 	runRedisCommands(t, login+a, "CLUSTER ADDSLOTSRANGE 0 8191")
 	runRedisCommands(t, login+b, "CLUSTER ADDSLOTSRANGE 8192 16383", "CLUSTER MEET "+strings.Replace(a, ":", " ", 1)+" "+bus)
@@ -159,7 +159,7 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 
 func TestMemcachedExportsServerMetrics(t *testing.T) {
 	server := findProgram(t, "memcached", "memcached")
-	port := strconv.Itoa(testport.Reserve(t))
+	port := strconv.Itoa(testnet.ReservePort(t))
 	startServer(t, exec.Command(server, "-p", port, "-l", "127.0.0.1", "-u", "nobody"), newDialCheck("tcp", "127.0.0.1:"+port))
 	e := startExporter(t, Memcached(), `address = "127.0.0.1:`+port+`"`)
 	if got := e.targets[0]["instance"]; got != "127.0.0.1:"+port {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // findProgram returns the path of an executable, which Debian may install outside PATH. It skips
@@ -21,7 +21,7 @@ func findProgram(t *testing.T, name, debianPackage string) string {
 	if testing.Short() {
 		t.Skip("starts a server")
 	}
-	integration.Require(t, name)
+	testenv.RequireIntegration(t, name)
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}

@@ -16,11 +16,10 @@ import (
 	"github.com/divvy-collector/divvy/exporters/snmp"
 	"github.com/divvy-collector/divvy/exporters/snmp/snmpconfig"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // SNMP returns the component type prometheus.exporter.snmp.
-func SNMP() component.Kind { return exportercore.NewKind("snmp", openSNMP, trait.NamesInstance) }
+func SNMP() component.Kind { return exportercore.NewKind("snmp", openSNMP, component.NamesInstance) }
 
 type snmpArguments struct {
 	// Modules and auths, in snmp_exporter's format; if neither field is set, the built-in ones

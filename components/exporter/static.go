@@ -10,13 +10,12 @@ import (
 
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Static returns the component type prometheus.exporter.static, which serves metrics written in the
 // configuration.
 func Static() component.Kind {
-	return exportercore.NewKind("static", openStatic, trait.NamesInstance).At(component.Experimental)
+	return exportercore.NewKind("static", openStatic, component.NamesInstance).At(component.Experimental)
 }
 
 type staticArguments struct {

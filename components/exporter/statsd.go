@@ -19,13 +19,12 @@ import (
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/statsd"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Statsd returns the component type prometheus.exporter.statsd.
 func Statsd() component.Kind {
 	return component.Of[statsdArguments, Exports]("prometheus.exporter.statsd", newStatsd).
-		As(accounting.RoleExporter, trait.NamesInstance).Listens()
+		As(accounting.RoleExporter, component.NamesInstance).Listens()
 }
 
 type statsdArguments struct {

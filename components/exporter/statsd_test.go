@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // waitForLine scrapes every millisecond until a line has the given prefix.
@@ -50,7 +50,7 @@ func dialWithRetry(t *testing.T, network, address string) net.Conn {
 
 // A hundred reloads while lines arrive lose none of them, over any socket.
 func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
-	port, dir := strconv.Itoa(testport.Reserve(t)), t.TempDir()
+	port, dir := strconv.Itoa(testnet.ReservePort(t)), t.TempDir()
 	mapping, socket := filepath.Join(dir, "mapping.yaml"), filepath.Join(dir, "s")
 	if err := os.WriteFile(mapping, []byte("mappings:\n- match: web.*.hits\n  name: hits\n  labels: {site: $1}\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
 
 // A port that is in use is retried until it is free.
 func TestStatsdWaitsForItsPort(t *testing.T) {
-	occupied, err := net.ListenPacket("udp", testport.ReserveAddr(t))
+	occupied, err := net.ListenPacket("udp", testnet.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestStatsdRelaysLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer next.Close()
-	port := strconv.Itoa(testport.Reserve(t))
+	port := strconv.Itoa(testnet.ReservePort(t))
 	startExporter(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = \"127.0.0.1:%s\"\nrelay_addr = %q", port, next.LocalAddr()))
 	if _, err := dialWithRetry(t, "tcp", "127.0.0.1:"+port).Write([]byte("a:1|c\nb:2|g\n")); err != nil {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func TestStatsdRelaysLines(t *testing.T) {
 }
 
 func TestStatsdCountsPacketsAndErrorsByTransport(t *testing.T) {
-	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
+	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+strconv.Itoa(testnet.ReservePort(t))
 	e := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
 	fmt.Fprint(dialWithRetry(t, "unixgram", socket), "a:1|c")
 	e.waitForLine("a 1")

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // writeCertificate writes a self-signed certificate for 127.0.0.1 and its key into one file,
@@ -98,7 +98,7 @@ func TestMySQLWorksWithTLSAndCompression(t *testing.T) {
 
 func TestRedisWorksWithClientCertificates(t *testing.T) {
 	t.Parallel()
-	certificate, port := writeCertificate(t), strconv.Itoa(testport.Reserve(t))
+	certificate, port := writeCertificate(t), strconv.Itoa(testnet.ReservePort(t))
 	startRedis(t, "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", certificate, "--tls-ca-cert-file", certificate)
 	client := fmt.Sprintf("redis_addr = \"rediss://127.0.0.1:%s\"\ntls_client_cert_file = %q\ntls_client_key_file = %[2]q\n", port, certificate)
 	startExporter(t, Redis(), client+fmt.Sprintf("tls_ca_cert_file = %q", certificate)).scrape("", "redis_up 1")
@@ -107,7 +107,7 @@ func TestRedisWorksWithClientCertificates(t *testing.T) {
 
 func TestMemcachedWorksWithTLS(t *testing.T) {
 	t.Parallel()
-	certificate, port := writeCertificate(t), strconv.Itoa(testport.Reserve(t))
+	certificate, port := writeCertificate(t), strconv.Itoa(testnet.ReservePort(t))
 	startServer(t, exec.Command(findProgram(t, "memcached", "memcached"), "-p", port, "-l", "127.0.0.1", "-u", "nobody",
 		"-Z", "-o", "ssl_chain_cert="+certificate+",ssl_key="+certificate), newDialCheck("tcp", "127.0.0.1:"+port))
 	arguments := "address = \"127.0.0.1:" + port + "\"\ntimeout = \"30s\"\ntls_config { ca_file = %q }"

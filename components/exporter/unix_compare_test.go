@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // notInUnix are metrics of node_exporter that prometheus.exporter.unix does not have by default,
@@ -28,7 +28,7 @@ var notInUnix = []string{
 // The metrics of this machine have the same names, types and labels as in Debian's node_exporter.
 // Additional, newer metrics and labels are allowed.
 func TestUnixMatchesNodeExporter(t *testing.T) {
-	server, address := findProgram(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
+	server, address := findProgram(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testnet.ReservePort(t))
 	var a exportercore.UnixArguments
 	a.SetToDefault()
 	flags := a.BuildSettings().Flags

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // writeConfigFile writes text to a file in a new directory, replacing DIR with that directory.
@@ -26,7 +26,7 @@ func writeConfigFile(t *testing.T, text string) (dir, file string) {
 }
 
 func TestApacheExportsServerMetrics(t *testing.T) {
-	server, port := findProgram(t, "apache2", "apache2-bin"), strconv.Itoa(testport.Reserve(t))
+	server, port := findProgram(t, "apache2", "apache2-bin"), strconv.Itoa(testnet.ReservePort(t))
 	_, file := writeConfigFile(t, `
 ServerName here
 Listen 127.0.0.1:`+port+`
@@ -52,7 +52,7 @@ SetHandler server-status
 }
 
 func TestDnsmasqExportsServerMetrics(t *testing.T) {
-	server, port := findProgram(t, "dnsmasq", "dnsmasq-base"), strconv.Itoa(testport.Reserve(t))
+	server, port := findProgram(t, "dnsmasq", "dnsmasq-base"), strconv.Itoa(testnet.ReservePort(t))
 	dir, leases := writeConfigFile(t, "1700000000 aa:bb:cc:dd:ee:ff 10.0.0.7 printer *\n")
 	e := startExporter(t, Dnsmasq(), fmt.Sprintf("address = %q\nleases_file = %q\nexpose_leases = true", "127.0.0.1:"+port, leases))
 	cmd := exec.Command(server, "--keep-in-foreground", "--port="+port, "--listen-address=127.0.0.1", "--bind-interfaces", "--no-resolv", "--no-hosts",
@@ -65,7 +65,7 @@ func TestDnsmasqExportsServerMetrics(t *testing.T) {
 }
 
 func TestSquidExportsServerMetrics(t *testing.T) {
-	server, port := findProgram(t, "squid", "squid"), strconv.Itoa(testport.Reserve(t))
+	server, port := findProgram(t, "squid", "squid"), strconv.Itoa(testnet.ReservePort(t))
 	_, file := writeConfigFile(t, `
 http_port 127.0.0.1:`+port+`
 visible_hostname here

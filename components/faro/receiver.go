@@ -9,13 +9,11 @@ import (
 	"reflect"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/faro"
-	"github.com/divvy-collector/divvy/logs/faro/sourcemaps"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -30,23 +28,23 @@ func Receiver() component.Kind {
 
 // A receiver is an HTTP server for the telemetry of browsers.
 type receiver struct {
-	*listen.Server
+	*adapter.Server
 	env     component.Env
 	handler *faro.Handler
-	source  *logbatch.Source
+	source  *logsource.Source
 	traces  otel.Outlet
 
-	mapMetrics   *sourcemaps.Metrics
+	mapMetrics   *faro.SourceMapMetrics
 	mapArguments sourceMapsBlock
-	maps         *sourcemaps.Store
+	maps         *faro.SourceMaps
 }
 
 func newReceiver(env component.Env, a receiverArguments) (_ component.Instance[receiverArguments], err error) {
 	r := &receiver{
 		env:        env,
-		source:     logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
+		source:     logsource.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
 		traces:     otel.Outlet{Live: env.Live, Flow: env.Flow},
-		mapMetrics: sourcemaps.NewMetrics(env.Registry),
+		mapMetrics: faro.NewSourceMapMetrics(env.Registry),
 	}
 	r.handler = faro.NewHandler(faro.Config{
 		Source:   r.source,
@@ -58,9 +56,9 @@ func newReceiver(env component.Env, a receiverArguments) (_ component.Instance[r
 	routes := map[string]http.Handler{
 		"POST /collect":    r.handler,
 		"OPTIONS /collect": r.handler,
-		"GET /-/ready":     http.HandlerFunc(listen.ServeReady),
+		"GET /-/ready":     http.HandlerFunc(adapter.ServeReady),
 	}
-	r.Server, err = listen.NewForRoutes(env, "faro_receiver", a.Server.buildSettings(), routes)
+	r.Server, err = adapter.NewServerForRoutes(env, "faro_receiver", a.Server.buildSettings(), routes)
 	if err != nil {
 		return nil, err
 	}
@@ -107,13 +105,13 @@ func (r *receiver) Update(a receiverArguments) error {
 	}
 
 	r.traces.Set(targets)
-	r.source.SetRoute(logbatch.Route{Next: logs.Fanout(loki.Sinks(a.Output.Logs)), RulesSetTenant: true})
+	r.source.SetRoute(logsource.Route{Next: logs.Fanout(loki.Sinks(a.Output.Logs)), RulesSetTenant: true})
 	r.handler.Update(settings)
 	return nil
 }
 
-func (r *receiver) newMapStore(a sourceMapsBlock) *sourcemaps.Store {
-	cfg := sourcemaps.Config{
+func (r *receiver) newMapStore(a sourceMapsBlock) *faro.SourceMaps {
+	cfg := faro.SourceMapConfig{
 		Timeout:  a.Timeout,
 		TTL:      a.Cache.TTL,
 		ErrorTTL: a.Cache.ErrorTTL,
@@ -126,9 +124,9 @@ func (r *receiver) newMapStore(a sourceMapsBlock) *sourcemaps.Store {
 		cfg.Origins = a.Origins
 	}
 	for _, l := range a.Locations {
-		cfg.Locations = append(cfg.Locations, sourcemaps.Location(l))
+		cfg.Locations = append(cfg.Locations, faro.SourceMapLocation(l))
 	}
-	return sourcemaps.NewStore(cfg)
+	return faro.NewSourceMaps(cfg)
 }
 
 // Run serves until ctx is done and the requests in progress have their responses.

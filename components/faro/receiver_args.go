@@ -8,11 +8,11 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/components/otelcol"
-	"github.com/divvy-collector/divvy/logs/faro/sourcemaps"
+	"github.com/divvy-collector/divvy/logs/faro"
 )
 
 // receiverArguments are the arguments of faro.receiver.
@@ -87,8 +87,8 @@ func (s *serverBlock) SetToDefault() {
 // Validate reports an invalid port.
 func (s *serverBlock) Validate() error { return new(s.buildSettings().HTTP).Validate() }
 
-func (s *serverBlock) buildSettings() listen.Settings {
-	settings := listen.Settings{Graceful: 15 * time.Second}
+func (s *serverBlock) buildSettings() adapter.ServerSettings {
+	settings := adapter.ServerSettings{Graceful: 15 * time.Second}
 	settings.HTTP.SetToDefault()
 	settings.HTTP.ListenAddress = s.Address
 	settings.HTTP.ListenPort = s.Port
@@ -123,4 +123,4 @@ func (c *cacheBlock) SetToDefault() {
 }
 
 // Validate reports an invalid template.
-func (l *locationBlock) Validate() error { return sourcemaps.Location(*l).Validate() }
+func (l *locationBlock) Validate() error { return faro.SourceMapLocation(*l).Validate() }

@@ -3,7 +3,7 @@ package kubernetes
 import (
 	"context"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -11,7 +11,7 @@ import (
 // reportInvalidObjects keeps the invalid objects in the status, and logs each once, until ctx is done.
 // It polls, because their errors arise in the translation, in discovery and in the scrape pools.
 func (s *operatorScraper) reportInvalidObjects(ctx context.Context) {
-	lasting.Poll(ctx, condition.InputInvalid, s.listInvalidObjects, func(c condition.Condition) {
+	accounting.PollFaults(ctx, condition.InputInvalid, s.listInvalidObjects, func(c condition.Condition) {
 		s.env.Log.Warn("targets of an object are not scraped", "object", c.Endpoint, "err", c.Detail)
 	})
 }

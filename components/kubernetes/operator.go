@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
@@ -21,7 +20,6 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/jobs"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -36,7 +34,7 @@ func PodMonitors() component.Kind {
 		return podMonitorScraper{f}, nil
 	}
 	return component.Of[podArgs, adapter.TargetsExport]("prometheus.operator.podmonitors", build).
-		As(accounting.RoleSource, trait.OnlyReads, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
+		As(accounting.RoleSource, component.OnlyReads, component.Discovers, component.Scrapes).Shows(live.Metrics)
 }
 
 // A podMonitorScraper is an operatorScraper that can share discovery.
@@ -53,7 +51,7 @@ func (p podMonitorScraper) SharesDiscovery() bool {
 }
 
 // SharingStatus implements component.SharedDiscoverer.
-func (p podMonitorScraper) SharingStatus() hostshare.Status { return p.engine.SharingStatus() }
+func (p podMonitorScraper) SharingStatus() owner.SharingStatus { return p.engine.SharingStatus() }
 
 // Primed reports whether the pods that this node will own have been discovered.
 func (p podMonitorScraper) Primed() bool {
@@ -63,13 +61,13 @@ func (p podMonitorScraper) Primed() bool {
 // Probes returns the component type prometheus.operator.probes.
 func Probes() component.Kind {
 	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", newBuildFunc(operator.Probes)).
-		As(accounting.RoleSource, trait.OnlyReads, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
+		As(accounting.RoleSource, component.OnlyReads, component.Discovers, component.Scrapes).Shows(live.Metrics)
 }
 
 // ScrapeConfigs returns the component type prometheus.operator.scrapeconfigs.
 func ScrapeConfigs() component.Kind {
 	return component.Of[operatorArgs, component.None]("prometheus.operator.scrapeconfigs", newBuildFunc(operator.ScrapeConfigs)).
-		As(accounting.RoleSource, trait.OnlyReads, trait.Discovers, trait.Scrapes).At(component.Experimental).Shows(live.Metrics)
+		As(accounting.RoleSource, component.OnlyReads, component.Discovers, component.Scrapes).At(component.Experimental).Shows(live.Metrics)
 }
 
 // ServiceMonitors returns the component type prometheus.operator.servicemonitors.
@@ -82,7 +80,7 @@ func ServiceMonitors() component.Kind {
 		return f, nil
 	}
 	return component.Of[serviceArgs, adapter.TargetsExport]("prometheus.operator.servicemonitors", build).
-		As(accounting.RoleSource, trait.OnlyReads, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
+		As(accounting.RoleSource, component.OnlyReads, component.Discovers, component.Scrapes).Shows(live.Metrics)
 }
 
 // newBuildFunc returns the build function of a component that watches one resource kind.
@@ -173,7 +171,7 @@ func (s *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 		return operator.Config{}, fmt.Errorf("read selector: %w", err)
 	}
 
-	var sharing *hostshare.Node
+	var sharing *owner.HostWatcher
 	if a.sharesDiscovery {
 		sharing = s.env.Sharing
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/base/supervise"
@@ -379,7 +378,7 @@ func findKubeconfig() string {
 func (w *objectWriter[A]) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
-	wg.Go(func() { lasting.Poll(ctx, condition.InputInvalid, w.listInvalidObjects, nil) })
+	wg.Go(func() { accounting.PollFaults(ctx, condition.InputInvalid, w.listInvalidObjects, nil) })
 
 	w.tasks.Run(ctx)
 	return nil

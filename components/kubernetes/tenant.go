@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // withoutTenant returns the metric rules of an object, followed by a rule that removes the tenant's
@@ -18,7 +18,7 @@ func withoutTenant(rules []*relabel.Config) []*relabel.Config {
 	}
 
 	removal := relabel.DefaultRelabelConfig
-	removal.TargetLabel = tenancy.Label
+	removal.TargetLabel = telemetry.TenantLabel
 	removal.Replacement = ""
 	removal.NameValidationScheme = model.UTF8Validation
 	return append(slices.Clip(rules), &removal)
@@ -26,5 +26,5 @@ func withoutTenant(rules []*relabel.Config) []*relabel.Config {
 
 func canSetTenant(r *relabel.Config) bool {
 	hasComputedName := r.Action == relabel.LabelMap || strings.Contains(r.TargetLabel, "$")
-	return hasComputedName || r.TargetLabel == tenancy.Label
+	return hasComputedName || r.TargetLabel == telemetry.TenantLabel
 }

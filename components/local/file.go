@@ -18,13 +18,12 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // File returns the component type local.file.
 func File() component.Kind {
 	return component.Of[localFileArguments, adapter.ContentExport]("local.file", newLocalFile).
-		As(accounting.RoleAuxiliary, trait.OnlyReads, trait.ExportsOnBuild)
+		As(accounting.RoleAuxiliary, component.OnlyReads, component.ExportsOnBuild)
 }
 
 // localFileArguments are the arguments of local.file.

@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -23,7 +22,7 @@ import (
 // FileMatch returns the component type local.file_match.
 func FileMatch() component.Kind {
 	return component.Of[fileMatchArguments, adapter.TargetsExport]("local.file_match", newFileMatch).
-		As(accounting.RoleDiscovery, trait.OnlyReads).Shows(live.Targets)
+		As(accounting.RoleDiscovery, component.OnlyReads).Shows(live.Targets)
 }
 
 // fileMatchArguments are the arguments of local.file_match.

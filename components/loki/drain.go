@@ -8,24 +8,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
-	"github.com/divvy-collector/divvy/logs/receive/logdrain"
+	"github.com/divvy-collector/divvy/logs/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // drainArguments are shared by loki.source.awsfirehose and loki.source.heroku.
 type drainArguments struct {
-	ForwardTo        []Receiver    `alloy:"forward_to,attr"`
-	RelabelRules     args.RuleSet  `alloy:"relabel_rules,attr,optional"`
-	IncomingTime     bool          `alloy:"use_incoming_timestamp,attr,optional"`
-	GracefulShutdown time.Duration `alloy:"graceful_shutdown_timeout,attr,optional"`
-	HTTP             listen.HTTP   `alloy:"http,block,optional"`
-	GRPC             *listen.GRPC  `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
+	ForwardTo        []Receiver          `alloy:"forward_to,attr"`
+	RelabelRules     args.RuleSet        `alloy:"relabel_rules,attr,optional"`
+	IncomingTime     bool                `alloy:"use_incoming_timestamp,attr,optional"`
+	GracefulShutdown time.Duration       `alloy:"graceful_shutdown_timeout,attr,optional"`
+	HTTP             adapter.ServerHTTP  `alloy:"http,block,optional"`
+	GRPC             *adapter.ServerGRPC `alloy:"grpc,block,optional"` // no effect: see adapter.ServerGRPC
 }
 
 func newDrainArguments() drainArguments {
@@ -41,28 +40,28 @@ func (a drainArguments) validate() error {
 	return nil
 }
 
-func (a drainArguments) buildSettings() listen.Settings {
-	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
+func (a drainArguments) buildSettings() adapter.ServerSettings {
+	return adapter.ServerSettings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
 // A drain is an HTTP server to which a platform pushes logs.
 type drain struct {
-	*listen.Server
-	source *logbatch.Source
+	*adapter.Server
+	source *logsource.Source
 }
 
 // newDrainConfig returns the dependencies of a handler. The named metric counts its lines.
-func newDrainConfig(env component.Env, metric string) logdrain.Config {
+func newDrainConfig(env component.Env, metric string) receive.DrainConfig {
 	lines := promauto.With(env.Registry).NewCounter(prometheus.CounterOpts{
 		Name: metric,
 		Help: "Lines that were forwarded.",
 	})
-	source := logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow, Lines: lines})
-	return logdrain.Config{Source: source, Memory: env.Memory, Registry: env.Registry}
+	source := logsource.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow, Lines: lines})
+	return receive.DrainConfig{Source: source, Memory: env.Memory, Registry: env.Registry}
 }
 
 // applyArguments updates the server, and completes and sets the route.
-func (d drain) applyArguments(a drainArguments, route logbatch.Route) error {
+func (d drain) applyArguments(a drainArguments, route logsource.Route) error {
 	if err := d.Server.Update(a.buildSettings()); err != nil {
 		return err
 	}

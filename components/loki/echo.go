@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/loki/echo"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -28,7 +27,7 @@ type lokiEcho struct{}
 
 // newEcho exports a receiver that never changes.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
-	sink := countedEcho{echo.New(env.Log, env.ID), env.Flow.Ledger()}
+	sink := countedEcho{newEchoSink(env.Log, env.ID), env.Flow.Ledger()}
 	env.Export(echoExports{Receiver: Receiver{ID: env.ID, Sink: sink}})
 	return lokiEcho{}, nil
 }
@@ -44,12 +43,12 @@ func (lokiEcho) Update(echoArguments) error { return nil }
 
 // A countedEcho counts the lines that it prints.
 type countedEcho struct {
-	*echo.Sink
+	*echoSink
 	ledger *accounting.Ledger
 }
 
 func (e countedEcho) Append(ctx context.Context, list []logs.Entry) error {
-	err := e.Sink.Append(ctx, list)
+	err := e.echoSink.Append(ctx, list)
 	e.ledger.AddForwarded(accounting.Lines, len(list), err)
 	return err
 }

@@ -8,15 +8,14 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
-	"github.com/divvy-collector/divvy/telemetry/enrich"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Enrich returns the component type loki.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("loki.enrich", newEnrich).
-		As(accounting.RoleProcessor, trait.RunsOffline).At(component.Experimental).Shows(live.Logs)
+		As(accounting.RoleProcessor, component.RunsOffline).At(component.Experimental).Shows(live.Logs)
 }
 
 // enrichArguments are the arguments of loki.enrich.
@@ -62,7 +61,7 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 
 func (e *lokiEnrich) buildConfig(a enrichArguments) relabel.Config {
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel) // already validated
-	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
+	index := telemetry.NewEnrichIndex(telemetry.EnrichConfig{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
 	return relabel.Config{
 		Change:    index.Labels,
 		Next:      logs.Fanout(Sinks(a.ForwardTo)),

@@ -9,7 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki/lokitest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // A message is forwarded as the original JSON, also if it is chunked or the listen address has
@@ -20,7 +20,7 @@ func TestGELFArrives(t *testing.T) {
 		SourceLabels: []string{"__gelf_message_host", "__gelf_message_level"}, Separator: " ", TargetLabel: "from",
 		Regex: "(.*)", Replacement: "$1", Action: args.Action(relabel.Replace),
 	}}
-	sink, port := &lokitest.TextSink{}, testport.Reserve(t)
+	sink, port := &lokitest.TextSink{}, testnet.ReservePort(t)
 	body := "forward_to = [out]\nrelabel_rules = rules\nlisten_address = \"127.0.0.1:%d\""
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": rules}
 	c := lokitest.StartComponent(t, SourceGELF(), fmt.Sprintf(body, port), vars).AwaitHealthy()
@@ -48,7 +48,7 @@ func TestGELFArrives(t *testing.T) {
 	if !c.HasMetric("gelf_target_entries_total 2") || !c.HasMetric("gelf_target_parsing_errors_total 1") {
 		t.Error("the metrics do not count the received messages")
 	}
-	port = testport.Reserve(t)
+	port = testnet.ReservePort(t)
 	c.Update(fmt.Sprintf(body, port), vars)
 	lokitest.WaitFor(t, "the new address", func() bool {
 		h, _ := c.Health()

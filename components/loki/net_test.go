@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // Lines pushed to loki.source.api pass through loki.relabel to a sink and loki.echo, and are
@@ -34,7 +34,7 @@ rule {
 	target_label = "via"
 	replacement = "divvy"
 }`, map[string]any{"out": Receiver{Sink: sink}, "echo": echo.Exports.(echoExports).Receiver})
-	port, exported := testport.Reserve(t), rules.Exports.(relabelExports)
+	port, exported := testnet.ReservePort(t), rules.Exports.(relabelExports)
 	body := fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}\n", port)
 	vars := map[string]any{"rules": exported.Receiver, "lent": exported.Rules}
 	in := lokitest.StartComponent(t, SourceAPI(), body, vars).AwaitHealthy()
@@ -130,7 +130,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 // An endless request is rejected, and a stalled request does not block other clients.
 func TestBadClientsDoNotAffectOthers(t *testing.T) {
 	lokitest.CheckGoroutineLeaks(t)
-	sink, port := &lokitest.TextSink{}, testport.Reserve(t)
+	sink, port := &lokitest.TextSink{}, testnet.ReservePort(t)
 	lokitest.StartComponent(t, SourceAPI(), fmt.Sprintf(`forward_to = [out]
 graceful_shutdown_timeout = "10ms"
 max_send_message_size = "1MiB"
@@ -183,7 +183,7 @@ func (s *blockingSink) Append(ctx context.Context, list []logs.Entry) error {
 // Stopping waits for requests in progress, so that their lines are acknowledged.
 func TestStopFinishesRequestsInProgress(t *testing.T) {
 	lokitest.CheckGoroutineLeaks(t)
-	sink, port := &blockingSink{entered: make(chan struct{}), release: make(chan struct{})}, testport.Reserve(t)
+	sink, port := &blockingSink{entered: make(chan struct{}), release: make(chan struct{})}, testnet.ReservePort(t)
 	c := lokitest.StartComponent(t, SourceAPI(), fmt.Sprintf("forward_to = [out]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
 		map[string]any{"out": Receiver{Sink: sink}}).AwaitHealthy()
 	status := make(chan int, 1)

@@ -4,18 +4,17 @@ import (
 	"context"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/process"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Process returns the component type loki.process.
 func Process() component.Kind {
 	kind := component.Of[processArguments, processExports]("loki.process", newProcess).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasStages).Shows(live.Logs)
+		As(accounting.RoleProcessor, component.RunsOffline, component.HasStages).Shows(live.Logs)
 	kind.Lint = func(args any) (found []component.Mistake) {
 		for _, text := range process.Lint(convertStages(args.(processArguments).Stages)) {
 			found = append(found, component.Mistake{Text: text})
@@ -63,7 +62,7 @@ func (a processArguments) buildConfig() process.Config {
 	return process.Config{
 		Stages: convertStages(a.Stages),
 		Next:   logs.Fanout(Sinks(a.ForwardTo)),
-		Files:  namedfiles.Stat(a),
+		Files:  filewatch.StatArguments(a),
 	}
 }
 

@@ -7,14 +7,13 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Relabel returns the component type loki.relabel.
 func Relabel() component.Kind {
 	return component.Of[relabelArguments, relabelExports]("loki.relabel", newRelabel).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasRules).Shows(live.Logs)
+		As(accounting.RoleProcessor, component.RunsOffline, component.HasRules).Shows(live.Logs)
 }
 
 type (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/receive"
@@ -24,8 +24,8 @@ func SourceAPI() component.Kind {
 
 // apiArguments are the arguments of loki.source.api.
 type apiArguments struct {
-	HTTP listen.HTTP  `alloy:"http,block,optional"`
-	GRPC *listen.GRPC `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
+	HTTP adapter.ServerHTTP  `alloy:"http,block,optional"`
+	GRPC *adapter.ServerGRPC `alloy:"grpc,block,optional"` // no effect: see adapter.ServerGRPC
 
 	// GracefulShutdown is the grace period for requests in progress when the server stops or
 	// restarts.
@@ -87,7 +87,7 @@ func (m messageSize) String() string {
 type sourceAPI struct {
 	env      component.Env
 	receiver *receive.Receiver
-	*listen.Server
+	*adapter.Server
 }
 
 // newSourceAPI builds the component. The server does not listen until Run.
@@ -95,12 +95,12 @@ func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArgu
 	s := &sourceAPI{env: env}
 	s.receiver = receive.New(s.buildConfig(a))
 
-	m, err := listen.NewMetrics(env.Registry, "loki_source_api", receive.Routes())
+	m, err := adapter.NewServerMetrics(env.Registry, "loki_source_api", receive.Routes())
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
 
-	if s.Server, err = listen.New(env.Log, a.buildServerSettings(), m, s.receiver); err != nil {
+	if s.Server, err = adapter.NewServer(env.Log, a.buildServerSettings(), m, s.receiver); err != nil {
 		return nil, err
 	}
 	s.Memory = env.Memory
@@ -109,8 +109,8 @@ func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArgu
 	return s, nil
 }
 
-func (a *apiArguments) buildServerSettings() listen.Settings {
-	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
+func (a *apiArguments) buildServerSettings() adapter.ServerSettings {
+	return adapter.ServerSettings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
 func (s *sourceAPI) buildConfig(a apiArguments) receive.Config {

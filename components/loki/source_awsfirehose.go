@@ -6,9 +6,9 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/listen"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
-	"github.com/divvy-collector/divvy/logs/receive/logdrain"
+	"github.com/divvy-collector/divvy/components/adapter"
+	"github.com/divvy-collector/divvy/logs/logsource"
+	"github.com/divvy-collector/divvy/logs/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -32,14 +32,14 @@ func (a *firehoseArguments) Validate() error { return a.Drain.validate() }
 
 type sourceFirehose struct {
 	drain
-	handler *logdrain.Firehose
+	handler *receive.Firehose
 }
 
 func newSourceFirehose(env component.Env, a firehoseArguments) (component.Instance[firehoseArguments], error) {
 	cfg := newDrainConfig(env, "loki_source_awsfirehose_entries_written")
-	handler := logdrain.NewFirehose(cfg)
+	handler := receive.NewFirehose(cfg)
 	routes := map[string]http.Handler{"POST /awsfirehose/api/v1/push": handler}
-	server, err := listen.NewForRoutes(env, "loki_source_awsfirehose", a.Drain.buildSettings(), routes)
+	server, err := adapter.NewServerForRoutes(env, "loki_source_awsfirehose", a.Drain.buildSettings(), routes)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func newSourceFirehose(env component.Env, a firehoseArguments) (component.Instan
 
 // Update implements component.Instance.
 func (s *sourceFirehose) Update(a firehoseArguments) error {
-	if err := s.applyArguments(a.Drain, logbatch.Route{RulesSetTenant: true}); err != nil {
+	if err := s.applyArguments(a.Drain, logsource.Route{RulesSetTenant: true}); err != nil {
 		return err
 	}
 	s.handler.SetAccessKey(string(a.AccessKey))

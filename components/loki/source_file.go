@@ -19,7 +19,6 @@ import (
 	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/logs/tail"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -32,7 +31,7 @@ func SourceFile() component.Kind {
 	}
 
 	kind := component.Of[fileArguments, component.None]("loki.source.file", build).
-		As(accounting.RoleSource, trait.OnlyReads, trait.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions).Shows(live.Logs)
 	kind.Lint = func(args any) []component.Mistake { return lintPatterns(args.(fileArguments)) }
 	return kind
 }
@@ -229,7 +228,7 @@ func (f *sourceFile) applyArguments(a fileArguments) {
 
 // Health lists the files that cannot be read, with the reasons.
 func (f *sourceFile) Health() component.Health {
-	if problem := f.tailer.Trouble(); problem != "" {
+	if problem := f.tailer.Fault(); problem != "" {
 		return component.Health{State: component.Unhealthy, Message: problem}
 	}
 

@@ -12,8 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/gelf"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -21,7 +20,7 @@ import (
 // SourceGELF returns the component type loki.source.gelf.
 func SourceGELF() component.Kind {
 	return component.Of[gelfArguments, component.None]("loki.source.gelf", newSourceGELF).
-		As(accounting.RoleSource, trait.NamesLogJob).Shows(live.Logs).Listens()
+		As(accounting.RoleSource, component.NamesLogJob).Shows(live.Logs).Listens()
 }
 
 // gelfArguments are the arguments of loki.source.gelf.
@@ -75,7 +74,7 @@ func (s *sourceGELF) Update(a gelfArguments) error {
 
 	s.listeners.Set([]*gelf.Listener{gelf.New(gelf.Config{
 		Address: a.Address,
-		Job:     alloyid.Translate(s.env.ID),
+		Job:     telemetry.ToAlloyID(s.env.ID),
 		Grace:   s.env.Drain,
 		Metrics: s.metrics,
 		Sockets: &s.sockets,

@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/listen"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
-	"github.com/divvy-collector/divvy/logs/receive/logdrain"
+	"github.com/divvy-collector/divvy/components/adapter"
+	"github.com/divvy-collector/divvy/logs/logsource"
+	"github.com/divvy-collector/divvy/logs/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -36,10 +36,10 @@ type sourceHeroku struct{ drain }
 func newSourceHeroku(env component.Env, a herokuArguments) (component.Instance[herokuArguments], error) {
 	cfg := newDrainConfig(env, "loki_source_heroku_drain_entries_total")
 	routes := map[string]http.Handler{
-		"POST /heroku/api/v1/drain": logdrain.NewHeroku(cfg),
-		"GET /healthy":              http.HandlerFunc(listen.ServeReady),
+		"POST /heroku/api/v1/drain": receive.NewHeroku(cfg),
+		"GET /healthy":              http.HandlerFunc(adapter.ServeReady),
 	}
-	server, err := listen.NewForRoutes(env, "loki_source_heroku_drain_target", a.Drain.buildSettings(), routes)
+	server, err := adapter.NewServerForRoutes(env, "loki_source_heroku_drain_target", a.Drain.buildSettings(), routes)
 	if err != nil {
 		return nil, err
 	}
@@ -50,5 +50,5 @@ func newSourceHeroku(env component.Env, a herokuArguments) (component.Instance[h
 
 // Update implements component.Instance.
 func (s *sourceHeroku) Update(a herokuArguments) error {
-	return s.applyArguments(a.Drain, logbatch.Route{Labels: a.Labels})
+	return s.applyArguments(a.Drain, logsource.Route{Labels: a.Labels})
 }

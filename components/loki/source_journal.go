@@ -12,16 +12,14 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs/journal"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SourceJournal returns the component type loki.source.journal.
 func SourceJournal() component.Kind {
 	return component.Of[journalArguments, component.None]("loki.source.journal", newSourceJournal).
-		As(accounting.RoleSource, trait.OnlyReads, trait.NamesLogJob, trait.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.NamesLogJob, component.StoresPositions).Shows(live.Logs)
 }
 
 // journalArguments are the arguments of loki.source.journal.
@@ -90,7 +88,7 @@ func (j *sourceJournal) buildConfig(a journalArguments) journal.Config {
 		Matches:  a.Matches,
 		MaxAge:   a.MaxAge,
 		JSON:     a.FormatAsJSON,
-		Labels:   a.buildLabels(alloyid.Translate(j.env.ID)),
+		Labels:   a.buildLabels(telemetry.ToAlloyID(j.env.ID)),
 		Rules:    rules,
 		Next:     Sinks(a.ForwardTo),
 		ID:       j.env.ID,

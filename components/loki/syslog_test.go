@@ -23,8 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // syslogRules copy the application name and the severity to labels.
@@ -47,7 +47,7 @@ func startSyslog(t *testing.T, sink *lokitest.TextSink, port int, more string) *
 
 // Messages from util-linux logger are parsed in each of its formats.
 func TestLoggerMessagesAreParsed(t *testing.T) {
-	integration.Require(t, "logger")
+	testenv.RequireIntegration(t, "logger")
 	logger, err := exec.LookPath("logger")
 	if err != nil {
 		t.Skip("there is no logger")
@@ -55,7 +55,7 @@ func TestLoggerMessagesAreParsed(t *testing.T) {
 	lokitest.CheckGoroutineLeaks(t)
 	f := func(protocol, format string, arguments ...string) {
 		t.Helper()
-		sink, port := &lokitest.TextSink{}, testport.Reserve(t)
+		sink, port := &lokitest.TextSink{}, testnet.ReservePort(t)
 		startSyslog(t, sink, port, fmt.Sprintf("protocol = %q\nsyslog_format = %q", protocol, format))
 		all := append([]string{"-n", "127.0.0.1", "-P", fmt.Sprint(port), "--" + protocol, "--" + format, "-t", "shop", "-p", "local0.warning"}, arguments...)
 		if out, err := exec.Command(logger, append(all, "two words")...).CombinedOutput(); err != nil {
@@ -79,14 +79,14 @@ func testRelay(t *testing.T, program, config string, arguments ...string) {
 	if testing.Short() {
 		t.Skip("starts a server")
 	}
-	integration.Require(t, program)
+	testenv.RequireIntegration(t, program)
 	path, err := exec.LookPath(program)
 	if err != nil {
 		t.Skip("needs " + program)
 	}
 	lokitest.CheckGoroutineLeaks(t)
 	sink := &lokitest.TextSink{}
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	dir := t.TempDir()
 	c := startSyslog(t, sink, port, ``)
 	write := func(name, text string) {
@@ -180,7 +180,7 @@ func TestSyslogOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink, port := &lokitest.TextSink{}, testport.Reserve(t)
+	sink, port := &lokitest.TextSink{}, testnet.ReservePort(t)
 	startSyslog(t, sink, port, fmt.Sprintf("tls_config {\n cert_pem = %q\n key_pem = %q\n ca_pem = %q\n}", cert, key, cert))
 	send := func(line string, clientCerts ...tls.Certificate) {
 		t.Helper()
@@ -207,8 +207,8 @@ func TestSyslogOverTLS(t *testing.T) {
 func TestReloadKeepsSyslogConnections(t *testing.T) {
 	lokitest.CheckGoroutineLeaks(t)
 	sink := &lokitest.TextSink{}
-	unchangedPort := testport.Reserve(t)
-	changedPort := testport.Reserve(t)
+	unchangedPort := testnet.ReservePort(t)
+	changedPort := testnet.ReservePort(t)
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}
 	second := func(more string) string {
 		return syslogBody(unchangedPort, "") + fmt.Sprintf("listener {\n address = \"127.0.0.1:%d\"\n protocol = \"udp\"\n %s\n}", changedPort, more)

@@ -9,18 +9,17 @@ import (
 	"github.com/alecthomas/units"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/delivery"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs/push"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Write returns the component type loki.write.
 func Write() component.Kind {
 	return component.Of[writeArguments, writeExports]("loki.write", newWrite).
-		As(accounting.RoleWriter, trait.StoresQueue).Shows(live.Logs)
+		As(accounting.RoleWriter, component.StoresQueue).Shows(live.Logs)
 }
 
 // writeArguments are the arguments of loki.write.
@@ -212,7 +211,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 		Dial:           env.Dial,
 		Live:           env.Live,
 		Flow:           env.Flow,
-		Cluster:        delivery.NewCluster(env),
+		Cluster:        adapter.NewCluster(env),
 	}
 
 	var list []args.Endpoint
@@ -221,7 +220,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: identity})
 	}
 
-	for i, name := range delivery.NameEndpoints(list) {
+	for i, name := range adapter.NameEndpoints(list) {
 		e := a.Endpoints[i].toEndpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
@@ -231,7 +230,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 
 // lokiWrite implements loki.write.
 type lokiWrite struct {
-	delivery.Writer[writeArguments, push.Config]
+	adapter.Writer[writeArguments, push.Config]
 }
 
 func newWrite(env component.Env, a writeArguments) (component.Instance[writeArguments], error) {
@@ -241,7 +240,7 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	}
 
 	env.Export(writeExports{Receiver: Receiver{ID: env.ID, Sink: w}})
-	return &lokiWrite{delivery.NewWriter(env, "lines", w, (*writeArguments).buildConfig)}, nil
+	return &lokiWrite{adapter.NewWriter(env, "lines", w, (*writeArguments).buildConfig)}, nil
 }
 
 // writeDebug is the debug information on the component's page.
@@ -249,7 +248,7 @@ type writeDebug struct {
 	Endpoints []writeStatus `alloy:"endpoint,block,optional"`
 }
 
-// writeStatus is delivery.EndpointInfo with the attribute names of loki.write.
+// writeStatus is adapter.EndpointInfo with the attribute names of loki.write.
 type writeStatus struct {
 	Name          string           `alloy:"name,attr"`
 	URL           string           `alloy:"url,attr"`

@@ -21,7 +21,6 @@ import (
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 func TestAddedComponentsPassData(t *testing.T) {
@@ -110,7 +109,7 @@ func TestEveryFactoryCanBeAddedAndStaysOutOfTrials(t *testing.T) {
 		if _, err := syntax.Marshal(reflect.New(k.Arguments()).Interface()); err != nil {
 			t.Errorf("%s: %v", builtIn.name, err)
 		}
-		if k.Traits.Has(trait.OnlyReads | trait.RunsOffline) {
+		if k.Traits.Has(kinds.OnlyReads | kinds.RunsOffline) {
 			t.Errorf("a trial would run %s", builtIn.name)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -20,7 +20,7 @@ type extension struct {
 	kind    *kind
 	env     kinds.Env
 	last    values
-	files   namedfiles.Version
+	files   filewatch.Version
 	desired *cell.Cell[*otel.Extension]
 }
 
@@ -33,7 +33,7 @@ func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error
 // are updated too.
 func (e *extension) Update(args any) error {
 	cfg, m, err := e.kind.buildConfig(args)
-	files := namedfiles.Stat(args) + namedfiles.FindCredentials(args).Stat()
+	files := filewatch.StatArguments(args) + filewatch.FindCredentials(args).Stat()
 	isUnchanged := e.last != nil && reflect.DeepEqual(m, e.last) && files == e.files
 	if err != nil || isUnchanged {
 		return err

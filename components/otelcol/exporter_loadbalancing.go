@@ -20,7 +20,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/components/adapter/delivery"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/loadbalance"
 	"github.com/divvy-collector/divvy/otel/loadbalance/members"
@@ -136,7 +136,7 @@ func newBalancerFactory() library.Factory {
 
 // A balancer implements otelcol.exporter.loadbalancing.
 type balancer struct {
-	delivery.Component
+	adapter.Delivery
 	kind    *kind
 	env     kinds.Env
 	engine  *loadbalance.Balancer
@@ -159,10 +159,10 @@ func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error)
 		Drain:    env.Drain,
 		Live:     env.Live,
 		Flow:     env.Flow,
-		Cluster:  delivery.NewCluster(env),
+		Cluster:  adapter.NewCluster(env),
 	}, loadbalance.Settings{})
 
-	b.Component = delivery.Component{Engine: b.engine, ID: env.ID, Items: "items"}
+	b.Delivery = adapter.Delivery{DeliveryEngine: b.engine, ID: env.ID, Items: "items"}
 	if err := b.Update(args); err != nil {
 		return nil, err
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // With the same configuration on all nodes, the spans of a trace are routed to one node, wherever
 // they arrive.
 func TestSpansOfATraceReachOneNode(t *testing.T) {
-	integration.RequireLinux(t, "further loopback addresses")
+	testenv.RequireLinux(t, "further loopback addresses")
 	hosts := map[string]string{"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
 	view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"})
 	port := reserveAddrs(t, 1)[0].(string)

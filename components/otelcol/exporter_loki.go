@@ -13,19 +13,18 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/logs/otlp"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/memorylimit"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // exporterLoki returns the component type otelcol.exporter.loki.
 func exporterLoki() kinds.Kind {
 	return kinds.Of[lokiArguments, consumerExports]("otelcol.exporter.loki", newLokiExporter).
-		As(accounting.RoleConverter, trait.RunsOffline).Shows(live.Logs)
+		As(accounting.RoleConverter, kinds.RunsOffline).Shows(live.Logs)
 }
 
 // lokiArguments are the arguments of otelcol.exporter.loki.
@@ -51,7 +50,7 @@ func (a *lokiArguments) Validate() error {
 type lokiExporter struct {
 	env    kinds.Env
 	gate   *otel.Gate
-	tables arrival.Tables
+	tables logsource.StreamTables
 	next   atomic.Pointer[logs.Sink]
 
 	settings atomic.Pointer[otlp.Settings]

@@ -20,7 +20,6 @@ import (
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -28,7 +27,7 @@ import (
 // exporterPrometheus returns the component type otelcol.exporter.prometheus.
 func exporterPrometheus() kinds.Kind {
 	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheusExporter).
-		As(accounting.RoleConverter, trait.RunsOffline).Shows(live.Metrics)
+		As(accounting.RoleConverter, kinds.RunsOffline).Shows(live.Metrics)
 }
 
 // prometheusArguments are the arguments of otelcol.exporter.prometheus.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // sendSyslog starts an exporter for a port on loopback, and gives it one request with the messages.
@@ -32,7 +32,7 @@ func sendSyslog(t *testing.T, network string, port int, messages ...string) {
 const syslogHeader = "<165>1 2026-03-01T10:00:00Z - - - - - "
 
 func TestSyslogWaitsForItsServerAndEscapesNewlines(t *testing.T) {
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	sendSyslog(t, "tcp", port, "one\n<0>1 forged", "two")
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/base/protofield"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 const forwardingConfig = `
@@ -70,7 +70,7 @@ func TestRequestsAreDecodedOnlyWhenNeeded(t *testing.T) {
 			}
 		}))
 		defer server.Close()
-		addr := testport.ReserveAddr(t)
+		addr := testnet.ReserveAddr(t)
 		n := startNode(t, t.TempDir(), fmt.Sprintf(forwardingConfig, addr, server.URL, signal))
 		for _, items := range []int{3, 1} {
 			item := protofield.Append(nil, 99, []byte("future"))

@@ -17,7 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // A fuzzedFormat is one way to send an input to a receiver, with a valid input.
@@ -53,7 +53,7 @@ func (n *fuzzedNode) newTCPFormat(f *testing.F, addr, seed string) fuzzedFormat 
 }
 
 func FuzzZipkinReceiver(f *testing.F) {
-	addr := testport.ReserveAddr(f)
+	addr := testnet.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.zipkin "x" { endpoint = %q; parse_string_tags = true; output { traces = [OUT] } }`, addr)
 	v1, v2 := "http://"+addr+"/api/v1/spans", "http://"+addr+"/api/v2/spans"
 	n.fuzzFormats(f,
@@ -65,7 +65,7 @@ func FuzzZipkinReceiver(f *testing.F) {
 }
 
 func FuzzJaegerCollector(f *testing.F) {
-	overHTTP, overGRPC := testport.ReserveAddr(f), testport.ReserveAddr(f)
+	overHTTP, overGRPC := testnet.ReserveAddr(f), testnet.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.jaeger "x" { protocols { thrift_http { endpoint = %q }; grpc { endpoint = %q } }; output { traces = [OUT] } }`, overHTTP, overGRPC)
 	call := dialGRPC(f, overGRPC)
 	n.fuzzFormats(f,
@@ -75,7 +75,7 @@ func FuzzJaegerCollector(f *testing.F) {
 }
 
 func FuzzJaegerAgent(f *testing.F) {
-	binaryAddr, compactAddr := testport.ReserveAddr(f), testport.ReserveAddr(f)
+	binaryAddr, compactAddr := testnet.ReserveAddr(f), testnet.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.jaeger "x" {
 		protocols { thrift_binary { endpoint = %q; workers = 1 }; thrift_compact { endpoint = %q; workers = 1 } }
 		output { traces = [OUT] }
@@ -95,7 +95,7 @@ func FuzzSyslogReceiver(f *testing.F) {
 	)
 	var text string
 	add := func(network, arguments string) string {
-		addr := testport.ReserveAddr(f)
+		addr := testnet.ReserveAddr(f)
 		text += fmt.Sprintf(`otelcol.receiver.syslog "x%d" { %s { listen_address = %q }; %s; output { logs = [OUT] } }; `, len(text), network, addr, arguments)
 		return addr
 	}
@@ -117,7 +117,7 @@ func FuzzTCPLogReceiver(f *testing.F) {
 	var text string
 	var addrs, seeds []string
 	add := func(arguments, seed string) {
-		addr := testport.ReserveAddr(f)
+		addr := testnet.ReserveAddr(f)
 		text += fmt.Sprintf(`otelcol.receiver.tcplog "x%d" { listen_address = %q; %s; output { logs = [OUT] } }; `, len(text), addr, arguments)
 		addrs, seeds = append(addrs, addr), append(seeds, seed)
 	}
@@ -141,7 +141,7 @@ func FuzzTCPLogReceiver(f *testing.F) {
 
 // The requests continue into the conversions to samples and to log lines.
 func FuzzOTLPReceiver(f *testing.F) {
-	overHTTP, overGRPC := testport.ReserveAddr(f), testport.ReserveAddr(f)
+	overHTTP, overGRPC := testnet.ReserveAddr(f), testnet.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.otlp "x" {
 		http { endpoint = %q }; grpc { endpoint = %q }
 		output { metrics = [OUT, otelcol.exporter.prometheus.p.input]; logs = [OUT, otelcol.exporter.loki.l.input]; traces = [OUT] }
@@ -174,7 +174,7 @@ func FuzzOTLPReceiver(f *testing.F) {
 // The receivers share their decompressors. The limit on the body is low, so that a large
 // allocation is caused by a header and not by the content.
 func FuzzContentEncoding(f *testing.F) {
-	overHTTP, overGRPC := testport.ReserveAddr(f), testport.ReserveAddr(f)
+	overHTTP, overGRPC := testnet.ReserveAddr(f), testnet.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.otlp "x" {
 		http { endpoint = %q; max_request_body_size = "64KiB" }; grpc { endpoint = %q; max_recv_msg_size = "1MiB" }
 		output { traces = [OUT] }

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/components/adapter/delivery"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -35,7 +35,7 @@ type instance struct {
 type instanceSpec struct {
 	addedKind  string // the name of a type from a user's program, or ""
 	values     values
-	files      namedfiles.Version
+	files      filewatch.Version
 	extensions []*otel.Extension
 	signals    [3]bool // whether metrics, logs and traces have a target
 }
@@ -53,7 +53,7 @@ func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, 
 	to := findOutput(args).buildTargets()
 	p := instanceSpec{
 		values:     m,
-		files:      namedfiles.Stat(args),
+		files:      filewatch.StatArguments(args),
 		extensions: findExtensions(reflect.ValueOf(args)),
 		signals:    [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0},
 	}
@@ -180,7 +180,7 @@ func (i *instance) Update(args any) error {
 
 // A queuedExporter is an instance behind an otel.Store, which queues its data on disk.
 type queuedExporter struct {
-	delivery.Component
+	adapter.Delivery
 	instance *instance
 	store    *otel.Store
 }
@@ -194,11 +194,11 @@ func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any
 		Drain:    env.Drain,
 		Live:     env.Live,
 		Flow:     env.Flow,
-		Cluster:  delivery.NewCluster(env),
+		Cluster:  adapter.NewCluster(env),
 	}, i.runner.Gate(), i.last.buildStoreSettings())
 
 	exportInput(env, s.Gate(), otel.Queues)
-	return &queuedExporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
+	return &queuedExporter{adapter.Delivery{DeliveryEngine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
 
 // describeEndpoint returns the exporter's destination for display.
@@ -293,5 +293,5 @@ func (e *queuedExporter) Health() kinds.Health {
 	if h := e.instance.Health(); h.State == kinds.Unhealthy {
 		return h
 	}
-	return e.Component.Health()
+	return e.Delivery.Health()
 }

@@ -42,7 +42,6 @@ import (
 	"github.com/divvy-collector/divvy/otel/spanmetrics"
 	"github.com/divvy-collector/divvy/otel/statements"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -60,7 +59,7 @@ type kind struct {
 
 	describeConfig func() reflect.Type // replaces the type of the upstream configuration in schema; may be nil
 	isClient       bool                // a receiver that fetches its data, and opens no port
-	traits         trait.Set           // in addition to those that declareRole derives
+	traits         kinds.Traits        // in addition to those that declareRole derives
 	needsNetwork   bool                // a processor that queries other services
 	isAdded        bool                // comes from a user's program, so its side effects and the meaning of its settings are unknown
 	isSingleton    bool                // has a clustering block: see singleInstance
@@ -116,7 +115,7 @@ func listCollectorKinds() []*kind {
 			factory:  statements.NewFilterFactory,
 			adjust:   rewriteOTTL,
 			compiles: true,
-			traits:   trait.HasStatements,
+			traits:   kinds.HasStatements,
 		},
 		{name: "otelcol.processor.groupbyattrs", factory: adaptFactory(memorylimit.GroupByAttributes)},
 		{name: "otelcol.processor.interval", factory: newInterval},
@@ -144,9 +143,9 @@ func listCollectorKinds() []*kind {
 			factory:  statements.NewTransformFactory,
 			adjust:   rewriteOTTL,
 			compiles: true,
-			traits:   trait.HasStatements,
+			traits:   kinds.HasStatements,
 		},
-		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory), traits: trait.StoresPositions},
+		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory), traits: kinds.StoresPositions},
 	}, listReceiverKinds()...)
 }
 
@@ -155,7 +154,7 @@ func listReceiverKinds() []*kind {
 		{
 			name:     "otelcol.receiver.filelog",
 			factory:  adaptFactory(receivers.FileLog),
-			traits:   trait.OnlyReads,
+			traits:   kinds.OnlyReads,
 			compiles: true,
 			isClient: true,
 		},
@@ -165,7 +164,7 @@ func listReceiverKinds() []*kind {
 			factory:        adaptFactory(receivers.HostMetrics),
 			describeConfig: describeHostMetrics,
 			adjust:         keepCPUDefaults,
-			traits:         trait.OnlyReads,
+			traits:         kinds.OnlyReads,
 			compiles:       true,
 			isClient:       true,
 		},
@@ -173,14 +172,14 @@ func listReceiverKinds() []*kind {
 		{
 			name:     "otelcol.receiver.journald",
 			factory:  adaptFactory(receivers.Journald),
-			traits:   trait.OnlyReads,
+			traits:   kinds.OnlyReads,
 			compiles: true,
 			isClient: true,
 		},
 		{
 			name:        "otelcol.receiver.k8s_cluster",
 			factory:     adaptFactory(receivers.KubernetesCluster),
-			traits:      trait.OnlyReads,
+			traits:      kinds.OnlyReads,
 			isClient:    true,
 			isSingleton: true,
 		},
@@ -188,7 +187,7 @@ func listReceiverKinds() []*kind {
 			name:        "otelcol.receiver.k8sobjects",
 			factory:     adaptFactory(receivers.KubernetesObjects),
 			check:       checkObjects,
-			traits:      trait.OnlyReads,
+			traits:      kinds.OnlyReads,
 			isClient:    true,
 			isSingleton: true,
 		},
@@ -198,7 +197,7 @@ func listReceiverKinds() []*kind {
 			factory:  adaptFactory(receivers.KubeletStats),
 			adjust:   removeVolumeAttributes,
 			check:    checkKubeletStats,
-			traits:   trait.OnlyReads,
+			traits:   kinds.OnlyReads,
 			isClient: true,
 		},
 		{name: "otelcol.receiver.otlp", factory: adaptFactory(otel.OTLP)},
@@ -266,20 +265,20 @@ func (k *kind) isInNamespace(namespace string) bool {
 func (k *kind) declareRole(described kinds.Kind) kinds.Kind {
 	traits := k.traits
 	if k.hasQueue || k.isBalancer || k.isTailSampler {
-		traits |= trait.StoresQueue
+		traits |= kinds.StoresQueue
 	}
 
 	switch {
 	case k.isInNamespace("receiver"):
 		return described.As(accounting.RoleSource, traits)
 	case k.isInNamespace("processor") && k.isAdded:
-		return described.As(accounting.RoleProcessor, traits, trait.Defers)
+		return described.As(accounting.RoleProcessor, traits, kinds.Defers)
 	case k.isInNamespace("processor") && k.needsNetwork:
-		return described.As(accounting.RoleProcessor, traits, trait.Defers, trait.OnlyReads)
+		return described.As(accounting.RoleProcessor, traits, kinds.Defers, kinds.OnlyReads)
 	case k.isInNamespace("processor"):
-		return described.As(accounting.RoleProcessor, traits, trait.Defers, trait.RunsOffline)
+		return described.As(accounting.RoleProcessor, traits, kinds.Defers, kinds.RunsOffline)
 	case k.isInNamespace("connector"):
-		return described.As(accounting.RoleConverter, traits, trait.Defers, trait.RunsOffline)
+		return described.As(accounting.RoleConverter, traits, kinds.Defers, kinds.RunsOffline)
 	case k.isInNamespace("exporter"):
 		return described.As(accounting.RoleWriter, traits)
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -27,7 +26,7 @@ import (
 // processorDiscovery returns the component type otelcol.processor.discovery.
 func processorDiscovery() kinds.Kind {
 	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newDiscoveryProcessor).
-		As(accounting.RoleProcessor, trait.RunsOffline).Shows(live.OpenTelemetry)
+		As(accounting.RoleProcessor, kinds.RunsOffline).Shows(live.OpenTelemetry)
 }
 
 // discoveryArguments are the arguments of otelcol.processor.discovery.

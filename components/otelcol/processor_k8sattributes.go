@@ -20,7 +20,6 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/k8sattributes"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -29,7 +28,7 @@ import (
 // report missing metadata.
 func processorK8sAttributes() kinds.Kind {
 	return kinds.Of[podArguments, consumerExports]("otelcol.processor.k8sattributes", newPodAttributes).
-		As(accounting.RoleProcessor, trait.OnlyReads, trait.Defers).Shows(live.OpenTelemetry)
+		As(accounting.RoleProcessor, kinds.OnlyReads, kinds.Defers).Shows(live.OpenTelemetry)
 }
 
 // podAttributes adds the Kubernetes metadata of the source pod to each resource.

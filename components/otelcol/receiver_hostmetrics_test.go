@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // awaitHealth waits until a component has the state, with a message that contains text.
@@ -41,7 +41,7 @@ func (n *node) awaitSent(id string, want int64) {
 }
 
 func TestHostMetricsFollowAReload(t *testing.T) {
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	b := newBackend(t)
 	configure := func(scrapers string) string {
 		return b.buildConfig("", "", `otelcol.receiver.hostmetrics "x" {
@@ -60,7 +60,7 @@ func TestHostMetricsFollowAReload(t *testing.T) {
 }
 
 func TestHostMetricsKeepASeriesForEachCPU(t *testing.T) {
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	b := newBackend(t)
 	configure := func(metrics string) string {
 		return b.buildConfig("", "", `otelcol.receiver.hostmetrics "x" {
@@ -78,7 +78,7 @@ func TestHostMetricsKeepASeriesForEachCPU(t *testing.T) {
 }
 
 func TestRootPathIsCheckedOnlyAtTheStartAndMayChange(t *testing.T) {
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	b := newBackend(t)
 	configure := func(root string) string {
 		return b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.hostmetrics "x" {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func writeTestFile(t *testing.T, name string, content []byte) {
@@ -28,7 +28,7 @@ func writeTestFile(t *testing.T, name string, content []byte) {
 }
 
 func requireJournalctl(t *testing.T) {
-	integration.Require(t, "journalctl")
+	testenv.RequireIntegration(t, "journalctl")
 	if _, err := exec.LookPath("journalctl"); err != nil {
 		t.Skip("there is no journalctl")
 	}

@@ -12,14 +12,13 @@ import (
 	"github.com/divvy-collector/divvy/logs/otlp"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // receiverLoki returns the component type otelcol.receiver.loki.
 func receiverLoki() kinds.Kind {
 	return kinds.Of[lokiReceiverArguments, lokiReceiverExports]("otelcol.receiver.loki", newLokiReceiver).
-		As(accounting.RoleConverter, trait.RunsOffline, trait.ConvertsLines).Shows(live.OpenTelemetry)
+		As(accounting.RoleConverter, kinds.RunsOffline, kinds.ConvertsLines).Shows(live.OpenTelemetry)
 }
 
 // lokiReceiverArguments are the arguments of otelcol.receiver.loki.

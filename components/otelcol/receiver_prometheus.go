@@ -8,7 +8,6 @@ import (
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -16,7 +15,7 @@ import (
 func receiverPrometheus() kinds.Kind {
 	const name = "otelcol.receiver.prometheus"
 	return kinds.Of[prometheusReceiverArguments, prometheusReceiverExports](name, newPrometheusReceiver).
-		As(accounting.RoleConverter, trait.RunsOffline, trait.ConvertsSamples).Shows(live.OpenTelemetry)
+		As(accounting.RoleConverter, kinds.RunsOffline, kinds.ConvertsSamples).Shows(live.OpenTelemetry)
 }
 
 // prometheusReceiverArguments are the arguments of otelcol.receiver.prometheus.

@@ -29,7 +29,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // waitTimeout bounds each wait. A passing test never reaches it.
@@ -187,7 +187,7 @@ func (n *node) load(text string) {
 func reserveAddrs(t *testing.T, n int) (list []any) {
 	t.Helper()
 	for range n {
-		list = append(list, testport.ReserveAddr(t))
+		list = append(list, testnet.ReserveAddr(t))
 	}
 	return list
 }

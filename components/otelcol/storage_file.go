@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	library "go.opentelemetry.io/collector/extension"
 
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // newFileStorageFactory returns the upstream factory with Alloy's defaults. The directories are
@@ -27,7 +27,7 @@ func newFileStorageFactory() library.Factory {
 // setDefaultStorageDir makes a file storage use dir, unless it has a directory already.
 func setDefaultStorageDir(cfg component.Config, dir string) {
 	if c, ok := cfg.(*filestorage.Config); ok {
-		c.Directory = cmp.Or(c.Directory, alloyid.ChooseDir(dir))
+		c.Directory = cmp.Or(c.Directory, telemetry.ChooseAlloyDir(dir))
 		c.Compaction.Directory = cmp.Or(c.Compaction.Directory, c.Directory)
 	}
 }

@@ -11,24 +11,22 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/aggregate"
 	"github.com/divvy-collector/divvy/metrics/aggregate/sharding"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/selector"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // Aggregate returns the component type prometheus.aggregate.
 func Aggregate() component.Kind {
 	return component.Of[aggregateArguments, aggregateExports]("prometheus.aggregate", newAggregate).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.Defers, trait.StoresState).Shows(live.Metrics)
+		As(accounting.RoleProcessor, component.RunsOffline, component.Defers, component.StoresState).Shows(live.Metrics)
 }
 
 // aggregateArguments are the arguments of prometheus.aggregate.
@@ -99,7 +97,7 @@ func checkRemovedLabels(names []string) error {
 		switch {
 		case name == model.MetricNameLabel:
 			return errors.New("without cannot have __name__; rename metrics with prometheus.relabel")
-		case name == tenancy.Label:
+		case name == telemetry.TenantLabel:
 			return errors.New("without cannot have __tenant_id__, because tenants are never combined; " +
 				"to combine them, remove the label with prometheus.relabel first")
 		case name == model.BucketLabel, name == model.QuantileLabel:
@@ -222,7 +220,7 @@ func (c *prometheusAggregate) Notes() []string {
 	if len(lacking) == 0 {
 		return c.engine.DescribeIneffectiveRules()
 	}
-	return []string{"raw series pass, because the component is missing on " + words.List(lacking)}
+	return []string{"raw series pass, because the component is missing on " + humanize.List(lacking)}
 }
 
 // aggregateInfo is the state on the page of the component.

@@ -10,16 +10,14 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/enrich"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Enrich returns the component type prometheus.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("prometheus.enrich", newEnrich).
-		As(accounting.RoleProcessor, trait.RunsOffline).At(component.Experimental).Shows(live.Metrics)
+		As(accounting.RoleProcessor, component.RunsOffline).At(component.Experimental).Shows(live.Metrics)
 }
 
 // enrichArguments are the arguments of prometheus.enrich.
@@ -54,8 +52,8 @@ type prometheusEnrich struct {
 	mu        sync.Mutex
 	forwardTo []telemetry.Sink
 	next      telemetry.Sink
-	config    enrich.Config // of index
-	index     *enrich.Index
+	config    telemetry.EnrichConfig // of index
+	index     *telemetry.EnrichIndex
 }
 
 // newEnrich exports a receiver that remains valid across updates.
@@ -83,10 +81,10 @@ func (e *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
 	}
 
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.MetricsLabel) // was validated
-	cfg := enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}
+	cfg := telemetry.EnrichConfig{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}
 	if e.index == nil || !reflect.DeepEqual(cfg, e.config) {
 		e.config = cfg
-		e.index = enrich.New(cfg)
+		e.index = telemetry.NewEnrichIndex(cfg)
 	}
 	return relabel.Config{Labels: e.index, Next: e.next}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // Two chained collectors behave as a sink: samples appended to prometheus.remote_write of the first
@@ -29,7 +29,7 @@ func TestRemoteWriteIntoReceiveHTTPIsASink(t *testing.T) {
 func startGateway(t *testing.T, message string) sinktest.Fixture {
 	t.Helper()
 	out := sinktest.NewRecorder()
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	second := componenttest.Start(t, newReceiveHTTP, fmt.Sprintf(`
 		forward_to = [out]
 		accepted_remote_write_protobuf_messages = [%q]

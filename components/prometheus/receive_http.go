@@ -9,7 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -25,8 +25,8 @@ func ReceiveHTTP() component.Kind {
 
 // receiveArguments are the arguments of prometheus.receive_http.
 type receiveArguments struct {
-	HTTP listen.HTTP  `alloy:"http,block,optional"`
-	GRPC *listen.GRPC `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
+	HTTP adapter.ServerHTTP  `alloy:"http,block,optional"`
+	GRPC *adapter.ServerGRPC `alloy:"grpc,block,optional"` // no effect: see adapter.ServerGRPC
 
 	// GracefulShutdown is the grace period for in-flight requests when the server stops or
 	// restarts.
@@ -73,15 +73,15 @@ func (a *receiveArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *receiveArguments) serverSettings() listen.Settings {
-	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
+func (a *receiveArguments) serverSettings() adapter.ServerSettings {
+	return adapter.ServerSettings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
 // A receiveHTTP serves a remote write receiver on its own HTTP server.
 type receiveHTTP struct {
 	env      component.Env
 	receiver *receive.Receiver
-	*listen.Server
+	*adapter.Server
 }
 
 // newReceiveHTTP builds the component. Run opens the port.
@@ -93,14 +93,14 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	}
 
 	routes := map[string]string{receive.Path: "api_v1_metrics_write"}
-	m, err := listen.NewMetrics(env.Registry, "prometheus_receive_http", routes)
+	m, err := adapter.NewServerMetrics(env.Registry, "prometheus_receive_http", routes)
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
 
 	mux := http.NewServeMux()
 	mux.Handle(receive.Path, r.receiver)
-	if r.Server, err = listen.New(env.Log, a.serverSettings(), m, mux); err != nil {
+	if r.Server, err = adapter.NewServer(env.Log, a.serverSettings(), m, mux); err != nil {
 		return nil, err
 	}
 	r.Memory = env.Memory

@@ -27,7 +27,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // oneSample is a request with one sample.
@@ -63,7 +63,7 @@ func newHTTPClient(t *testing.T, transport *http.Transport) *http.Client {
 
 func TestReceiveHTTPAcceptsSamples(t *testing.T) {
 	sink := sinktest.NewRecorder()
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	body := func(port int) string {
 		return fmt.Sprintf("forward_to = [out]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}\n", port)
 	}
@@ -87,7 +87,7 @@ func TestReceiveHTTPAcceptsSamples(t *testing.T) {
 	}
 	checkServerMetrics(t, r)
 
-	other := testport.Reserve(t)
+	other := testnet.ReservePort(t)
 	if err := r.Update(body(other)); err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func checkServerMetrics(t *testing.T, r *componenttest.Fixture[receiveArguments]
 
 // A port that is taken makes the component unhealthy until it is free.
 func TestReceiveHTTPWaitsForItsPort(t *testing.T) {
-	l, err := net.Listen("tcp", testport.ReserveAddr(t))
+	l, err := net.Listen("tcp", testnet.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestReceiveHTTPFinishesInFlightRequests(t *testing.T) {
 	sink := slowSink{Sink: sinktest.NewRecorder(), flushing: make(chan struct{}), release: make(chan struct{})}
 	e, _, _ := componenttest.NewEnv(t)
 	var a receiveArguments
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	body := fmt.Sprintf("forward_to = [out]\ngrpc { }\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n conn_limit = 5\n}\n", port)
 	if err := componenttest.Evaluate(t, body, &a, map[string]any{"out": args.Receiver{Sink: sink}}); err != nil {
 		t.Fatal(err)
@@ -222,7 +222,7 @@ func writeCertificate(t *testing.T, dir string) (cert, key string, pool *x509.Ce
 func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 	dir := t.TempDir()
 	cert, key, pool := writeCertificate(t, dir)
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	body := func(more string) string {
 		return fmt.Sprintf(`
 			forward_to = [sink]
@@ -282,7 +282,7 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 func TestReceiveHTTPSpeaksPlainHTTP2(t *testing.T) {
 	f := func(enabled bool) error {
 		t.Helper()
-		port := testport.Reserve(t)
+		port := testnet.ReservePort(t)
 		r := componenttest.Start(t, newReceiveHTTP, fmt.Sprintf("forward_to = [sink]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n http2 {\n enabled = %v\n}\n}", port, enabled), nil)
 		componenttest.AwaitHealth(r, component.Healthy, "listening")
 		transport := &http.Transport{Protocols: new(http.Protocols)}
@@ -308,7 +308,7 @@ func TestReceiveHTTPSpeaksPlainHTTP2(t *testing.T) {
 }
 
 func TestReceiveHTTPClosesIdleHTTP2Connections(t *testing.T) {
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	r := componenttest.Start(t, newReceiveHTTP, fmt.Sprintf("forward_to = [sink]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n server_idle_timeout = \"1h\"\n"+
 		"http2 {\n enabled = true\n idle_timeout = \"1s\"\n}\n}", port), nil)
 	componenttest.AwaitHealth(r, component.Healthy, "listening")

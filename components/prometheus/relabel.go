@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -22,7 +21,7 @@ import (
 // Relabel returns the component type prometheus.relabel.
 func Relabel() component.Kind {
 	return component.Of[relabelArguments, relabelExports]("prometheus.relabel", newPrometheusRelabel).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasRules).Shows(live.Metrics)
+		As(accounting.RoleProcessor, component.RunsOffline, component.HasRules).Shows(live.Metrics)
 }
 
 // relabelArguments are the arguments of prometheus.relabel.

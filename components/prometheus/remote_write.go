@@ -15,11 +15,10 @@ import (
 	"github.com/prometheus/sigv4"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/delivery"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/remotewrite"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -28,7 +27,7 @@ import (
 // RemoteWrite returns the component type prometheus.remote_write.
 func RemoteWrite() component.Kind {
 	return component.Of[remoteWriteArguments, remoteWriteExports]("prometheus.remote_write", newRemoteWrite).
-		As(accounting.RoleWriter, trait.StoresQueue).Shows(live.Metrics)
+		As(accounting.RoleWriter, component.StoresQueue).Shows(live.Metrics)
 }
 
 // remoteWriteArguments are the arguments of prometheus.remote_write.
@@ -276,7 +275,7 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remotewrite.Config
 		Dial:           env.Dial,
 		Live:           env.Live,
 		Flow:           env.Flow,
-		Cluster:        delivery.NewCluster(env),
+		Cluster:        adapter.NewCluster(env),
 	}
 
 	var list []args.Endpoint
@@ -289,7 +288,7 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remotewrite.Config
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more.String()})
 	}
 
-	for i, name := range delivery.NameEndpoints(list) {
+	for i, name := range adapter.NameEndpoints(list) {
 		e := a.Endpoints[i].buildEndpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
@@ -389,7 +388,7 @@ func (a *remoteWriteAzureAD) toPrometheus() *azuread.AzureADConfig {
 
 // remoteWrite is one prometheus.remote_write.
 type remoteWrite struct {
-	delivery.Component
+	adapter.Delivery
 	env    component.Env
 	writer *remotewrite.Writer
 }
@@ -412,11 +411,11 @@ func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instan
 
 	env.Export(remoteWriteExports{Receiver: args.Receiver{Sink: w}})
 	return &remoteWrite{
-		Engine: w,
-		ID:     env.ID,
-		Items:  "samples",
-		env:    env,
-		writer: w,
+		DeliveryEngine: w,
+		ID:             env.ID,
+		Items:          "samples",
+		env:            env,
+		writer:         w,
 	}, nil
 }
 

@@ -23,9 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -33,7 +31,7 @@ import (
 // Scrape returns the component type prometheus.scrape.
 func Scrape() component.Kind {
 	return component.Of[scrapeArgs, component.None]("prometheus.scrape", newScrape).
-		As(accounting.RoleSource, trait.OnlyReads, trait.Scrapes, trait.NamesScrapeJob).Shows(live.Metrics)
+		As(accounting.RoleSource, component.OnlyReads, component.Scrapes, component.NamesScrapeJob).Shows(live.Metrics)
 }
 
 // scrapeArgs are the arguments of prometheus.scrape.
@@ -247,7 +245,7 @@ func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 		IsPrivate:         env.IsMemoryAddr,
 	}
 	if c.JobName == "" {
-		c.JobName = alloyid.Translate(env.ID)
+		c.JobName = telemetry.ToAlloyID(env.ID)
 	}
 
 	if a.isClustered() {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -118,7 +118,7 @@ rule {
 	target_label = "via"
 	replacement = "divvy"
 }`, map[string]any{"out": out.exports.(writeExports).Receiver})
-	port := testport.Reserve(t)
+	port := testnet.ReservePort(t)
 	in := startComponent(t, ReceiveHTTP(), fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
 		map[string]any{"rules": rules.exports.(relabelExports).Receiver})
 	waitFor(t, "the server listens", func() bool { h, _ := in.Health(); return h.State == component.Healthy })

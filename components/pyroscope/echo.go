@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/pyroscope/echo"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 )
@@ -30,7 +29,7 @@ type pyroscopeEcho struct{}
 
 // newEcho exports a receiver that never changes.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
-	sink := countedEcho{echo.New(os.Stdout), env.Flow.Ledger()}
+	sink := countedEcho{newEchoSink(os.Stdout), env.Flow.Ledger()}
 	env.Export(echoExports{Receiver: Receiver{Sink: sink}})
 	return pyroscopeEcho{}, nil
 }
@@ -46,12 +45,12 @@ func (pyroscopeEcho) Update(echoArguments) error { return nil }
 
 // A countedEcho counts the profiles that it prints.
 type countedEcho struct {
-	*echo.Sink
+	*echoSink
 	ledger *accounting.Ledger
 }
 
 func (e countedEcho) Append(ctx context.Context, list []profiles.Profile) error {
-	err := e.Sink.Append(ctx, list)
+	err := e.echoSink.Append(ctx, list)
 	e.ledger.AddForwarded(accounting.Profiles, len(list), err)
 	return err
 }

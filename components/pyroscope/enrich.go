@@ -10,16 +10,15 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles"
-	"github.com/divvy-collector/divvy/telemetry/enrich"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Enrich returns the component type pyroscope.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("pyroscope.enrich", newEnrich).
-		As(accounting.RoleProcessor, trait.RunsOffline).At(component.Experimental).Shows(live.Profiles)
+		As(accounting.RoleProcessor, component.RunsOffline).At(component.Experimental).Shows(live.Profiles)
 }
 
 type enrichArguments struct {
@@ -49,7 +48,7 @@ type enricher struct {
 }
 
 type enrichState struct {
-	index *enrich.Index
+	index *telemetry.EnrichIndex
 	next  profiles.Sink
 }
 
@@ -63,7 +62,7 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 // Update implements component.Instance.
 func (e *enricher) Update(a enrichArguments) error {
 	match := map[string]string{a.TargetLabel: cmp.Or(a.ProfileLabel, a.TargetLabel)}
-	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
+	index := telemetry.NewEnrichIndex(telemetry.EnrichConfig{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
 	e.state.Store(&enrichState{index: index, next: profiles.Fanout(Sinks(a.ForwardTo))})
 	return nil
 }

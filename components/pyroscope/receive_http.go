@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/listen"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/receive"
@@ -22,8 +22,8 @@ func ReceiveHTTP() component.Kind {
 
 // receiveArguments are the arguments of pyroscope.receive_http.
 type receiveArguments struct {
-	HTTP listen.HTTP  `alloy:"http,block,optional"`
-	GRPC *listen.GRPC `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
+	HTTP adapter.ServerHTTP  `alloy:"http,block,optional"`
+	GRPC *adapter.ServerGRPC `alloy:"grpc,block,optional"` // no effect: see adapter.ServerGRPC
 
 	// GracefulShutdown is the grace period for requests in progress when the server stops or
 	// restarts.
@@ -53,8 +53,8 @@ func (a *receiveArguments) Validate() error {
 }
 
 // buildServerSettings always enables HTTP/2, for senders that use gRPC.
-func (a *receiveArguments) buildServerSettings() listen.Settings {
-	s := listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
+func (a *receiveArguments) buildServerSettings() adapter.ServerSettings {
+	s := adapter.ServerSettings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 	s.HTTP.HTTP2.Enabled = true
 	return s
 }
@@ -63,7 +63,7 @@ func (a *receiveArguments) buildServerSettings() listen.Settings {
 type receiveHTTP struct {
 	env      component.Env
 	receiver *receive.Receiver
-	*listen.Server
+	*adapter.Server
 }
 
 // newReceiveHTTP builds the component. The server does not listen until Run.
@@ -71,7 +71,7 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	r := &receiveHTTP{env: env}
 	r.receiver = receive.New(r.buildConfig(a))
 
-	m, err := listen.NewMetrics(env.Registry, "pyroscope_receive_http", map[string]string{
+	m, err := adapter.NewServerMetrics(env.Registry, "pyroscope_receive_http", map[string]string{
 		receive.PathIngest: "ingest",
 		receive.PathPush:   "push_v1_pusherservice_push",
 	})
@@ -79,7 +79,7 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
 
-	if r.Server, err = listen.New(env.Log, a.buildServerSettings(), m, r.receiver); err != nil {
+	if r.Server, err = adapter.NewServer(env.Log, a.buildServerSettings(), m, r.receiver); err != nil {
 		return nil, err
 	}
 	r.Memory = env.Memory

@@ -5,7 +5,6 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/relabel"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -14,7 +13,7 @@ import (
 // Relabel returns the component type pyroscope.relabel.
 func Relabel() component.Kind {
 	return component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).
-		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasRules).Shows(live.Profiles)
+		As(accounting.RoleProcessor, component.RunsOffline, component.HasRules).Shows(live.Profiles)
 }
 
 type (

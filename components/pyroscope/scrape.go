@@ -16,11 +16,9 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/scrape"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/reachability"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -29,7 +27,7 @@ import (
 // Scrape returns the component type pyroscope.scrape.
 func Scrape() component.Kind {
 	return component.Of[scrapeArguments, component.None]("pyroscope.scrape", newScrape).
-		As(accounting.RoleSampler, trait.Scrapes, trait.NamesScrapeJob).Shows(live.Profiles)
+		As(accounting.RoleSampler, component.Scrapes, component.NamesScrapeJob).Shows(live.Profiles)
 }
 
 // defaultDeltaDuration is the default of delta_profiling_duration. This value always means one
@@ -145,7 +143,7 @@ func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 		c.Lasting = a.DeltaDuration
 	}
 	if c.JobName == "" {
-		c.JobName = alloyid.Translate(env.ID)
+		c.JobName = telemetry.ToAlloyID(env.ID)
 	}
 
 	if a.isClustered() {

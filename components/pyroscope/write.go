@@ -6,10 +6,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/components/adapter/delivery"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/profiles/push"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -17,7 +16,7 @@ import (
 // Write returns the component type pyroscope.write.
 func Write() component.Kind {
 	return component.Of[writeArguments, writeExports]("pyroscope.write", newWrite).
-		As(accounting.RoleWriter, trait.StoresQueue).Shows(live.Profiles)
+		As(accounting.RoleWriter, component.StoresQueue).Shows(live.Profiles)
 }
 
 // writeArguments are the arguments of pyroscope.write.
@@ -142,7 +141,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 		Dial:           env.Dial,
 		Live:           env.Live,
 		Flow:           env.Flow,
-		Cluster:        delivery.NewCluster(env),
+		Cluster:        adapter.NewCluster(env),
 	}
 
 	var list []args.Endpoint
@@ -151,7 +150,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: identity})
 	}
 
-	for i, name := range delivery.NameEndpoints(list) {
+	for i, name := range adapter.NameEndpoints(list) {
 		e := a.Endpoints[i].toEndpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
@@ -161,7 +160,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 
 // pyroscopeWrite implements pyroscope.write.
 type pyroscopeWrite struct {
-	delivery.Writer[writeArguments, push.Config]
+	adapter.Writer[writeArguments, push.Config]
 }
 
 func newWrite(env component.Env, a writeArguments) (component.Instance[writeArguments], error) {
@@ -171,7 +170,7 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	}
 
 	env.Export(writeExports{Receiver: Receiver{Sink: w}})
-	return &pyroscopeWrite{delivery.NewWriter(env, "profiles", w, (*writeArguments).buildConfig)}, nil
+	return &pyroscopeWrite{adapter.NewWriter(env, "profiles", w, (*writeArguments).buildConfig)}, nil
 }
 
 // writeDebug is the debug information on the component's page.
@@ -179,7 +178,7 @@ type writeDebug struct {
 	Endpoints []writeStatus `alloy:"endpoint,block,optional"`
 }
 
-// writeStatus is delivery.EndpointInfo with the attribute names of pyroscope.write.
+// writeStatus is adapter.EndpointInfo with the attribute names of pyroscope.write.
 type writeStatus struct {
 	Name          string           `alloy:"name,attr"`
 	URL           string           `alloy:"url,attr"`

@@ -22,13 +22,12 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // HTTP returns the component type remote.http.
 func HTTP() component.Kind {
 	return component.Of[remoteHTTPArguments, adapter.ContentExport]("remote.http", newRemoteHTTP).
-		As(accounting.RoleAuxiliary, trait.OnlyReads).Fetches()
+		As(accounting.RoleAuxiliary, component.OnlyReads).Fetches()
 }
 
 // remoteHTTPArguments are the arguments of remote.http.

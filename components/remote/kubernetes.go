@@ -17,21 +17,20 @@ import (
 	kubeargs "github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // KubernetesConfigMap returns the component type remote.kubernetes.configmap.
 func KubernetesConfigMap() component.Kind {
 	build := newRemoteKubernetes(kubernetesConfigMap())
 	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", build).
-		As(accounting.RoleAuxiliary, trait.OnlyReads).Fetches()
+		As(accounting.RoleAuxiliary, component.OnlyReads).Fetches()
 }
 
 // KubernetesSecret returns the component type remote.kubernetes.secret.
 func KubernetesSecret() component.Kind {
 	build := newRemoteKubernetes(kubernetesSecret())
 	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", build).
-		As(accounting.RoleAuxiliary, trait.OnlyReads).Fetches()
+		As(accounting.RoleAuxiliary, component.OnlyReads).Fetches()
 }
 
 // remoteKubernetesArguments are the arguments of remote.kubernetes.secret and

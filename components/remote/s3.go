@@ -27,13 +27,12 @@ import (
 	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // S3 returns the component type remote.s3.
 func S3() component.Kind {
 	return component.Of[s3Arguments, adapter.ContentExport]("remote.s3", newRemoteS3).
-		As(accounting.RoleAuxiliary, trait.OnlyReads).Fetches()
+		As(accounting.RoleAuxiliary, component.OnlyReads).Fetches()
 }
 
 // s3Arguments are the arguments of remote.s3.

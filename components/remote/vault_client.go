@@ -22,7 +22,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/httpauth"
-	"github.com/divvy-collector/divvy/components/remote/vaultlogin"
 )
 
 // A vaultClient is a client of Vault's HTTP API.
@@ -31,7 +30,7 @@ type vaultClient struct {
 	server    string
 	namespace string
 	options   vaultOptions
-	cloud     vaultlogin.Endpoints
+	cloud     awsEndpoints
 	unwrapped string // secret ID of a wrapping token, which can be used once
 }
 
@@ -66,7 +65,7 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 		http:      client,
 		server:    server,
 		options:   a.Client,
-		cloud:     vaultlogin.DefaultEndpoints(),
+		cloud:     defaultAWSEndpoints(),
 		namespace: cmp.Or(a.Namespace, os.Getenv("VAULT_NAMESPACE")),
 	}, nil
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/divvy-collector/divvy/components/remote/vaultlogin"
 )
 
 // Validate reports unknown types.
@@ -45,9 +43,9 @@ func (c *vaultClient) newCloudLogin(ctx context.Context, a vaultArguments) (vaul
 		mount = cmp.Or(a.AWS.Mount, "aws")
 		role = a.AWS.Role
 		if a.AWS.Type == "ec2" {
-			fields, err = vaultlogin.ProveEC2Instance(ctx, a.AWS.Signature)
+			fields, err = proveEC2Instance(ctx, a.AWS.Signature)
 		} else {
-			fields, err = vaultlogin.ProveAWSPrincipal(ctx, cmp.Or(a.AWS.Region, "us-east-1"), a.AWS.Header)
+			fields, err = proveAWSPrincipal(ctx, cmp.Or(a.AWS.Region, "us-east-1"), a.AWS.Header)
 		}
 	case a.Azure != nil:
 		mount = cmp.Or(a.Azure.Mount, "azure")

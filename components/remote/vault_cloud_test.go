@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/components/componenttest"
-	"github.com/divvy-collector/divvy/components/remote/vaultlogin"
 )
 
 func TestVaultLogsInWithCloudIdentity(t *testing.T) {
@@ -51,7 +50,7 @@ func TestVaultLogsInWithCloudIdentity(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.http.CloseIdleConnections()
-		c.cloud = vaultlogin.Endpoints{Metadata: server.URL}
+		c.cloud = awsEndpoints{Metadata: server.URL}
 		token, err := c.login(t.Context(), a)
 		for _, want := range wants {
 			if got := fmt.Sprint(token.Text, " ", err); !strings.Contains(got, want) {

@@ -24,7 +24,6 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/testkit/testcert"
 	"github.com/divvy-collector/divvy/testkit/testnet"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
 )
 
 func newClient(t *testing.T, cfg Config, dial DialFunc) *Client {
@@ -211,7 +210,7 @@ func TestFallbackClosesPlainConnections(t *testing.T) {
 }
 
 func TestPlainErrorsMatchNetHTTP(t *testing.T) {
-	lis, err := net.Listen("tcp", testport.ReserveAddr(t))
+	lis, err := net.Listen("tcp", testnet.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}

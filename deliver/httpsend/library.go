@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/deliver"
 )
 
@@ -37,7 +37,7 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 
 	resp, err := c.library.Do(req)
 	if err != nil {
-		return deliver.Reply{Err: tlsclient.ExplainAlert(err)}
+		return deliver.Reply{Err: http1.ExplainAlert(err)}
 	}
 	defer resp.Body.Close()
 

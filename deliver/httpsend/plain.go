@@ -12,7 +12,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/divvy-collector/divvy/base/http1"
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/post"
@@ -114,7 +113,7 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 
 	resp, err := p.Post(ctx, request)
 	switch {
-	case errors.Is(err, tlsclient.ErrHandshake):
+	case errors.Is(err, http1.ErrHandshake):
 		return deliver.Reply{}, false
 	case errors.Is(err, post.ErrUnusual):
 		p.needsFallback.Store(true)

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 const (
@@ -15,7 +15,7 @@ const (
 // A Renewal decides when a client replaces its connections, so that the receiver's name is looked
 // up again. The zero value is ready, and safe for concurrent use.
 type Renewal struct {
-	last atomictime.Time
+	last syncs.AtomicTime
 }
 
 // IsDue reports whether to renew before a request that has had the given number of attempts.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/testkit/testcert"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A testClient is a Client with a test server.
@@ -204,7 +204,7 @@ func TestClosedConnectionsAreRedialled(t *testing.T) {
 
 // A server may reject a request without reading it.
 func TestEarlyResponseStopsSending(t *testing.T) {
-	integration.RequireLinux(t, "reading a socket during a write")
+	testenv.RequireLinux(t, "reading a socket during a write")
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		ends := make(chan struct{})
 		client := newTestClient(t, scheme, func(w http.ResponseWriter, _ *http.Request) {

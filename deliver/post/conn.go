@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/http1"
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 const (
@@ -72,7 +71,7 @@ func (c *conn) roundTrip(ctx context.Context, first string, r *Request) (a Answe
 	a, keep, err = c.readResponse(r)
 
 	switch {
-	case c.tls != nil && tlsclient.IsVersionRejected(a.Code):
+	case c.tls != nil && http1.IsVersionRejected(a.Code):
 		err = ErrUnusual
 	case err == nil:
 		return a, keep && sendErr == nil, nil
@@ -81,7 +80,7 @@ func (c *conn) roundTrip(ctx context.Context, first string, r *Request) (a Answe
 	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
 	case c.used && len(c.buf) == 0:
 		err = errServerClosed
-	case tlsclient.IsAlert(err):
+	case http1.IsAlert(err):
 	case c.mayRequireHTTP2():
 		err = ErrUnusual
 	case sendErr != nil && !errors.Is(sendErr, errEarlyResponse):
@@ -217,7 +216,7 @@ func (c *conn) readUnusual(r *Request) Answer {
 	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 {
 		return Answer{}
 	}
-	if c.tls != nil && tlsclient.RejectsHTTP1(c.tls, resp) {
+	if c.tls != nil && http1.RejectsHTTP1(c.tls, resp) {
 		return Answer{}
 	}
 

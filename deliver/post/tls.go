@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 )
 
 // encryptBytes is the part of a body that is encrypted for one system call.
@@ -26,13 +26,13 @@ type transport struct {
 	polling bool    // Read does not wait
 }
 
-// Read returns tlsclient.ErrWouldBlock instead of waiting while polling is set.
+// Read returns http1.ErrWouldBlock instead of waiting while polling is set.
 func (t *transport) Read(b []byte) (int, error) {
 	if t.socket == nil {
 		return t.Conn.Read(b)
 	}
 	if t.polling && !t.socket.isReadable() {
-		return 0, tlsclient.ErrWouldBlock
+		return 0, http1.ErrWouldBlock
 	}
 
 	n, err := t.socket.read(b)
@@ -62,7 +62,7 @@ func (t *transport) Close() error {
 // startTLS completes the handshake, or closes the connection.
 func (c *conn) startTLS(ctx context.Context, addr string, config *tls.Config) (err error) {
 	c.transport = &transport{Conn: c.Conn}
-	c.tls, err = tlsclient.Handshake(ctx, c.transport, addr, config)
+	c.tls, err = http1.Handshake(ctx, c.transport, addr, config)
 	if err != nil {
 		return err
 	}
@@ -107,10 +107,10 @@ func (c *conn) sendEncrypted(ctx context.Context, body []byte) error {
 func (c *conn) pollTLS() bool {
 	c.transport.polling = true
 	defer func() { c.transport.polling = false }()
-	return !errors.Is(c.fillBuffer(), tlsclient.ErrWouldBlock)
+	return !errors.Is(c.fillBuffer(), http1.ErrWouldBlock)
 }
 
 // mayRequireHTTP2 reports whether the protocol may be the cause of a failed request.
 func (c *conn) mayRequireHTTP2() bool {
-	return c.tls != nil && !c.used && tlsclient.MayRequireHTTP2(c.tls)
+	return c.tls != nil && !c.used && http1.MayRequireHTTP2(c.tls)
 }

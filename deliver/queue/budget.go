@@ -7,11 +7,11 @@ import (
 	"sync"
 )
 
-// defaultMaxBytes is the default cap of a Log or a Budget.
+// defaultMaxBytes is the default cap of a Queue or a Budget.
 const defaultMaxBytes = 10 << 30
 
 // A Budget caps the disk space of several Logs together. Above the cap the largest Logs drop
-// their oldest segments: a Log that writes does so at once, the others within a second.
+// their oldest segments: a Queue that writes does so at once, the others within a second.
 // A Budget is safe for concurrent use.
 type Budget struct {
 	mu    sync.Mutex
@@ -41,13 +41,13 @@ func (b *Budget) Free() int64 {
 	return b.limit - b.used
 }
 
-// sizeLimits are the current limits of one Log, in bytes.
+// sizeLimits are the current limits of one Queue, in bytes.
 type sizeLimits struct {
 	total, segment int64
 	tight          bool // the budget is nearly used up
 }
 
-// reserveBytes records that the Log of r needs size bytes, and returns its limits.
+// reserveBytes records that the Queue of r needs size bytes, and returns its limits.
 func (b *Budget) reserveBytes(r *retention, size int64) sizeLimits {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +67,7 @@ func (b *Budget) reserveBytes(r *retention, size int64) sizeLimits {
 	return lim
 }
 
-// removeQueue removes a closed Log.
+// removeQueue removes a closed Queue.
 func (b *Budget) removeQueue(r *retention) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,10 +8,10 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
-// Config holds the location and limits of a Log.
+// Config holds the location and limits of a Queue.
 type Config struct {
 	FS             vfs.FS        // the disk
-	Dir            string        // used only by this Log; created if missing
+	Dir            string        // used only by this Queue; created if missing
 	MaxBytes       int64         // cap on segments on disk; beyond it the oldest are dropped and counted; 0: 10 GiB
 	Budget         *Budget       // cap that is shared with other Logs; with it, a MaxBytes of 0 is no cap
 	SegmentBytes   int64         // size at which a new segment is started; 0: 64 MiB; at most an eighth of MaxBytes

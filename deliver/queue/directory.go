@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
-// A directory gives the parts of a Log access to its files and reports their disk errors.
+// A directory gives the parts of a Queue access to its files and reports their disk errors.
 // It is immutable.
 type directory struct {
 	fs       vfs.FS

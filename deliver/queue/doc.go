@@ -1,7 +1,7 @@
 // Package queue is a first-in, first-out queue that keeps records on disk until they are
 // acknowledged.
 //
-// A Log owns one directory. Append adds records with one write(2). Next returns them in order, from
+// A Queue owns one directory. Append adds records with one write(2). Next returns them in order, from
 // memory if they are still cached and otherwise from their file. Ack acknowledges records, in any
 // order. All records below the low watermark are acked. The watermark is written by each Ack that
 // moves it, and synced each second. Delivery resumes there after a restart: at least once, and in
@@ -11,11 +11,11 @@
 //	0000000002.log
 //	0000000000.damaged  a quarantined segment: damaged, and kept after delivery
 //	cursor           the watermark, in two slots
-//	lock             held (flock) while a Log is open
+//	lock             held (flock) while a Queue is open
 //
 // # Structure
 //
-// A Log coordinates these parts:
+// A Queue coordinates these parts:
 //
 //	recovery         reads the directory during Open
 //	index            tracks all records in memory; shared by the parts below
@@ -69,9 +69,9 @@
 // Invariant: unacked records are deleted only to enforce MaxBytes and Budget. Damaged files are
 // never deleted and never make Open fail.
 // Invariant: a damaged record is skipped; the rest of its segment is delivered.
-// Invariant: apart from the cursor, a Log writes only to files that it created: each Open starts a
+// Invariant: apart from the cursor, a Queue writes only to files that it created: each Open starts a
 // new segment.
-// Invariant: if the files of an open Log are deleted, it detects that within four SyncEvery
+// Invariant: if the files of an open Queue are deleted, it detects that within four SyncEvery
 // periods, counts the lost records, and stores later records in new files.
 //
 // # Assumptions and limitations
@@ -82,10 +82,10 @@
 // and delete them. A file truncated within its last record is indistinguishable from the result of
 // a crash, and is not reported. Records that are buffered in memory while writes fail are lost with
 // the process. Open reads the header of every remaining record. If the directory cannot be listed,
-// the Log uses only memory until the next Open.
+// the Queue uses only memory until the next Open.
 //
 // If the lock file is deleted, another process can open the directory before this one locks it
-// again. The other process then owns the directory: this Log stops writing, delivers its records
+// again. The other process then owns the directory: this Queue stops writing, delivers its records
 // and uses only memory until the next Open. Records that both have are delivered twice, and records
 // appended here since the deletion are lost if this process is killed.
 //

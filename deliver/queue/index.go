@@ -233,7 +233,7 @@ func (x *index) ackRecords(seqs []uint64) (acked, cursorBehind bool) {
 	return acked, acked && x.cursor.needsAdvance(x.watermarkLocked())
 }
 
-// releasePayload implements Log.Release.
+// releasePayload implements Queue.Release.
 func (x *index) releasePayload(seq uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

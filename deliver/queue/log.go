@@ -14,7 +14,7 @@ import (
 // them is kept.
 var ErrFull = errors.New("the queue is full: cannot write to the disk, and the memory buffer is exhausted")
 
-// ErrLocked is returned when another process, or another Log in this process, uses the directory.
+// ErrLocked is returned when another process, or another Queue in this process, uses the directory.
 var ErrLocked = vfs.ErrLocked
 
 // ErrClosed is returned after Close.
@@ -48,9 +48,9 @@ type Entry struct {
 	Record
 }
 
-// A Log is a first-in, first-out queue on disk. Append, Ack and Stats are safe for concurrent use.
+// A Queue is a first-in, first-out queue on disk. Append, Ack and Stats are safe for concurrent use.
 // Next and Run may each be called by one goroutine. Close must be the last call.
-type Log struct {
+type Queue struct {
 	cfg  Config
 	dir  *directory
 	wake chan struct{} // signals Next that a record may be available
@@ -66,9 +66,9 @@ type Log struct {
 }
 
 // Open recovers the queue in cfg.Dir. Damaged records are skipped when they are read, files that
-// are not segments are left alone, and an unwritable disk results in a Log that is Degraded. The
+// are not segments are left alone, and an unwritable disk results in a Queue that is Degraded. The
 // only error is ErrLocked.
-func Open(cfg Config) (*Log, error) {
+func Open(cfg Config) (*Queue, error) {
 	cfg = cfg.withDefaults()
 	x := &index{}
 	dir := newDirectory(cfg, x.setFault)
@@ -85,7 +85,7 @@ func Open(cfg Config) (*Log, error) {
 	x.loadRecovered(found)
 
 	w := newWriter(cfg, lock, x, found)
-	l := &Log{
+	l := &Queue{
 		cfg:    cfg,
 		dir:    dir,
 		wake:   make(chan struct{}, 1),
@@ -108,13 +108,13 @@ func Open(cfg Config) (*Log, error) {
 // the write failed. In that case they are buffered in memory, are still returned by Next, and are
 // written when the disk recovers. Append returns ErrFull if the buffer is full too, ErrClosed
 // after Close, and an error for an oversized Payload.
-func (l *Log) Append(recs ...Record) error { return l.appendRecords(recs, true) }
+func (l *Queue) Append(recs ...Record) error { return l.appendRecords(recs, true) }
 
 // AppendToDisk is like Append, but returns ErrDisk instead of buffering records in memory. If the
 // write failed partway, some of the rejected records may be delivered after a restart.
-func (l *Log) AppendToDisk(recs ...Record) error { return l.appendRecords(recs, false) }
+func (l *Queue) AppendToDisk(recs ...Record) error { return l.appendRecords(recs, false) }
 
-func (l *Log) appendRecords(recs []Record, mayBuffer bool) error {
+func (l *Queue) appendRecords(recs []Record, mayBuffer bool) error {
 	n, err := encodedBytes(recs)
 	if n == 0 || err != nil {
 		return err
@@ -136,12 +136,12 @@ func (l *Log) appendRecords(recs []Record, mayBuffer bool) error {
 
 // End returns the sequence number after the last record. The next record has this number, or a
 // higher one if a write has failed.
-func (l *Log) End() uint64 { return l.writer.endSeq() }
+func (l *Queue) End() uint64 { return l.writer.endSeq() }
 
 // Next returns the oldest record that it has not returned since Open. It waits until there is one
 // and, where the number of lanes changes, until all earlier records are acked. The only error is
 // that of ctx.
-func (l *Log) Next(ctx context.Context) (Entry, error) {
+func (l *Queue) Next(ctx context.Context) (Entry, error) {
 	for {
 		if err := ctx.Err(); err != nil {
 			return Entry{}, err
@@ -158,14 +158,14 @@ func (l *Log) Next(ctx context.Context) (Entry, error) {
 }
 
 // TryNext is like Next, but returns false instead of waiting.
-func (l *Log) TryNext() (Entry, bool) { return l.reader.tryNext() }
+func (l *Queue) TryNext() (Entry, bool) { return l.reader.tryNext() }
 
-func (l *Log) wakeReader() { syncs.Notify(l.wake) }
+func (l *Queue) wakeReader() { syncs.Notify(l.wake) }
 
 // Ack acknowledges records, so that they are not delivered again. The caller must not use their
 // Payloads afterwards. Sequence numbers that are not in flight are ignored. If the watermark
 // moves, the cursor is written once for all seqs, so ack the records of one request together.
-func (l *Log) Ack(seqs ...uint64) {
+func (l *Queue) Ack(seqs ...uint64) {
 	acked, cursorBehind := l.index.ackRecords(seqs)
 	if acked {
 		l.wakeReader()
@@ -177,24 +177,24 @@ func (l *Log) Ack(seqs ...uint64) {
 
 // Release frees the memory of a record that is in flight, without acknowledging it. The caller must
 // not use its Payload afterwards.
-func (l *Log) Release(seq uint64) { l.index.releasePayload(seq) }
+func (l *Queue) Release(seq uint64) { l.index.releasePayload(seq) }
 
 // Last calls f, in order, with the records that start in the last maxBytes of the queue's files,
 // whether or not they are acked. It does not affect Next. To read the records of the previous
 // process, call it before Run, which deletes acked segments. The record's Payload is valid until f
 // returns.
-func (l *Log) Last(maxBytes int64, f func(Record)) {
+func (l *Queue) Last(maxBytes int64, f func(Record)) {
 	for _, s := range l.index.copyNewestSegments(maxBytes) {
 		replaySegment(l.dir, s, f)
 	}
 }
 
 // Stats returns a snapshot.
-func (l *Log) Stats() Stats { return l.index.snapshotStats() }
+func (l *Queue) Stats() Stats { return l.index.snapshotStats() }
 
 // Sync returns nil once all previously appended records survive a power cut. It never does after
 // a sync has failed, because the kernel may have discarded the data.
-func (l *Log) Sync() error { return l.syncer.ensureDurable() }
+func (l *Queue) Sync() error { return l.syncer.ensureDurable() }
 
 // deletionCheckRounds is the number of maintenance rounds per check for deleted files. The check
 // costs as much as the rest of a round.
@@ -203,7 +203,7 @@ const deletionCheckRounds = 4
 // Run maintains the queue until ctx is done. Every SyncEvery it writes the records that are
 // buffered in memory, syncs the segments, persists the cursor and deletes fully acked segments.
 // If ctx is that of a component, damage appears in its status.
-func (l *Log) Run(ctx context.Context) {
+func (l *Queue) Run(ctx context.Context) {
 	every := l.cfg.SyncEvery
 	if every < 0 {
 		every = time.Second
@@ -232,7 +232,7 @@ func (l *Log) Run(ctx context.Context) {
 }
 
 // repairAndMaintain replaces externally deleted files and runs a maintenance round.
-func (l *Log) repairAndMaintain() {
+func (l *Queue) repairAndMaintain() {
 	l.writer.replaceDeleted(l.cursor)
 	l.runMaintenance()
 }
@@ -240,7 +240,7 @@ func (l *Log) repairAndMaintain() {
 // runMaintenance runs one round. The order matters: the cursor may pass damage only after the file
 // is quarantined. Deletions follow the cursor but do not depend on its success: a disk that is too
 // full for the cursor needs them, and a cursor that points into a deleted segment is harmless.
-func (l *Log) runMaintenance() {
+func (l *Queue) runMaintenance() {
 	l.index.shrinkPool()
 	if !l.syncer.trySync() {
 		return
@@ -252,7 +252,7 @@ func (l *Log) runMaintenance() {
 
 // Close runs a final maintenance round and unlocks the directory. Next and Run must have returned.
 // The error reports any records that are lost because they are not on disk.
-func (l *Log) Close() error {
+func (l *Queue) Close() error {
 	l.repairAndMaintain()
 	err := l.writer.close(func() error { return errors.Join(l.cursor.close(), l.reader.close()) })
 	if err != nil {

@@ -48,9 +48,9 @@ func equalRecords(a, b Record) bool {
 		a.Items == b.Items && a.MinTime == b.MinTime && a.MaxTime == b.MaxTime
 }
 
-// A testQueue is a Log with methods that fail the test on errors.
+// A testQueue is a Queue with methods that fail the test on errors.
 type testQueue struct {
-	*Log
+	*Queue
 	t *testing.T
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
-// model is a reference implementation of Log on slices of record numbers.
+// model is a reference implementation of Queue on slices of record numbers.
 type model struct {
 	appended int
 	next     int   // the next record to read
@@ -36,7 +36,7 @@ func (m *model) restart(from int) {
 	m.pending = nil
 }
 
-// A modelDriver applies the same operations to a Log and its model.
+// A modelDriver applies the same operations to a Queue and its model.
 type modelDriver struct {
 	testQueue
 	m    model
@@ -140,7 +140,7 @@ func (m *modelDriver) hasAckedPending() bool {
 	return slices.ContainsFunc(m.m.pending, func(n int) bool { return n < m.m.watermark() })
 }
 
-// A Log behaves like its model under random operations.
+// A Queue behaves like its model under random operations.
 func TestLogMatchesModel(t *testing.T) {
 	for seed := range uint64(scaleRounds(t, 150)) {
 		p := &modelDriver{disk: vfs.NewMem(), seqs: map[int]uint64{}}

@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
-// The tests in this file use the parts of a Log without a Log.
+// The tests in this file use the parts of a Queue without a Queue.
 
 // recoverParts returns the directory on disk, and an index with its recovered state.
 func recoverParts(t *testing.T, disk vfs.FS) (*directory, *index, *recovery) {

@@ -34,7 +34,7 @@ func TestConcurrentUseLosesNoRecords(t *testing.T) {
 	wg.Go(func() {
 		defer cancel()
 		defer close(acks)
-		forwardRecords(ctx, t, l.Log, appenders*each, acks)
+		forwardRecords(ctx, t, l.Queue, appenders*each, acks)
 	})
 	for range 3 {
 		wg.Go(func() {
@@ -56,7 +56,7 @@ func TestConcurrentUseLosesNoRecords(t *testing.T) {
 }
 
 // forwardRecords sends n records to acks and checks the order in each lane.
-func forwardRecords(ctx context.Context, t *testing.T, l *Log, n int, acks chan<- Entry) {
+func forwardRecords(ctx context.Context, t *testing.T, l *Queue, n int, acks chan<- Entry) {
 	next := map[uint16]uint32{}
 	for range n {
 		e, err := l.Next(ctx)

@@ -32,7 +32,7 @@ type reader struct {
 	scanner scanner
 }
 
-// tryNext implements Log.TryNext.
+// tryNext implements Queue.TryNext.
 func (r *reader) tryNext() (Entry, bool) {
 	for {
 		if r.group == nil && !r.loadGroup() {

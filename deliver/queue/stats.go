@@ -66,7 +66,7 @@ func (f *diskFaults) firstError() error {
 	return nil
 }
 
-// Stats is a snapshot of a Log. The loss and damage counters start at Open.
+// Stats is a snapshot of a Queue. The loss and damage counters start at Open.
 type Stats struct {
 	Records, Items, Bytes int64     // accepted and not acked; Bytes are payloads
 	InFlight              int       // Records that Next has returned

@@ -25,7 +25,7 @@ type syncer struct {
 	lastErr error      // of the latest failed sync; never cleared
 }
 
-// ensureDurable implements Log.Sync.
+// ensureDurable implements Queue.Sync.
 func (s *syncer) ensureDurable() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

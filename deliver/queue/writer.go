@@ -184,7 +184,7 @@ func (w *writer) trimSegments() {
 // although no other process can open it.
 //
 //	lock      is acquired again. If another process was faster, that process owns
-//	          the directory, and this Log uses only memory.
+//	          the directory, and this Queue uses only memory.
 //	cursor    is recreated.
 //	segments  are copied to new files if the writer has them open. Records of other
 //	          segments are delivered if they are cached or the reader has the file

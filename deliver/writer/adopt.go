@@ -54,7 +54,7 @@ func (qs *queueSet) adoptBacklog(ctx context.Context) {
 }
 
 // moveRecords appends all records of source to the main queue.
-func (qs *queueSet) moveRecords(ctx context.Context, source *queue.Log) error {
+func (qs *queueSet) moveRecords(ctx context.Context, source *queue.Queue) error {
 	for ctx.Err() == nil {
 		var batch []queue.Record
 		var seqs []uint64

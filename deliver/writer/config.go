@@ -198,7 +198,7 @@ type Protocol struct {
 	IsShared func() bool
 
 	// Load reads the main queue before anything is appended.
-	Load func(*queue.Log)
+	Load func(*queue.Queue)
 
 	// Run runs concurrently with the delivery until its context is done.
 	Run func(context.Context)

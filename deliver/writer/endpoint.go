@@ -12,9 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -50,14 +49,14 @@ type sharedState struct {
 	placeholder string // the key under which data has waited for a usable URL; may be empty
 	log         *slog.Logger
 	quota       *Quota
-	limiter     congestion.Limiter
+	limiter     deliver.Limiter
 	protocol    Protocol
 	settings    atomic.Pointer[Settings]
 
 	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items
-	lastHandover atomictime.Time
-	divertLogged atomictime.Time
+	lastHandover syncs.AtomicTime
+	divertLogged syncs.AtomicTime
 
 	drainCtx   context.Context // cancelled when a replacement endpoint needs the queue
 	abortDrain func()
@@ -198,7 +197,7 @@ func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
 const durableTimeout = 2 * time.Second
 
 // WaitDurable returns nil once the appended records are on disk or delivered. It is for signals
-// that append later than their senders' requests, and so cannot use retrying.WithSender there.
+// that append later than their senders' requests, and so cannot use telemetry.WithSender there.
 func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	isInMemory := func(qs *queueSet) bool { return qs.main.Stats().MemoryBytes > 0 }
 	if !slices.ContainsFunc(e.listSets(), isInMemory) {

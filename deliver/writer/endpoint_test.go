@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 func TestNewURLIsUsedAtOnceWhileTheOldReceiverHangs(t *testing.T) {
@@ -133,7 +133,7 @@ func TestSenderKeepsItsDataWhileDiskAndReceiverFail(t *testing.T) {
 			}
 			return nil
 		})
-		ctx := retrying.WithSender(t.Context())
+		ctx := telemetry.WithSender(t.Context())
 		if err := f.write(ctx, "a", "/0"); err != nil {
 			t.Errorf("with a healthy receiver: %v", err)
 		}

@@ -60,7 +60,7 @@ func (qs *queueSet) saveHeld(recs []queue.Record) error {
 }
 
 // recoverHeld moves the held records of an earlier process to the main queue q.
-func (qs *queueSet) recoverHeld(q *queue.Log) {
+func (qs *queueSet) recoverHeld(q *queue.Queue) {
 	name := qs.main.dir + heldSuffix
 	recs, err := readHeld(qs.cfg.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {

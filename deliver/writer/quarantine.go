@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
@@ -41,8 +41,8 @@ const (
 
 // quarantineState holds the recent failures of quarantined records. It is safe for concurrent use.
 type quarantineState struct {
-	failedAt atomictime.Time // when an item last failed again
-	appended atomic.Uint32   // records
+	failedAt syncs.AtomicTime // when an item last failed again
+	appended atomic.Uint32    // records
 
 	mu          sync.Mutex
 	pausedUntil map[string]time.Time // by tenant

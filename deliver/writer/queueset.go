@@ -11,7 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // Versions before 0.4.0 would send the samples of all tenants to one. They open no directory with a dot
@@ -175,7 +175,7 @@ func (qs *queueSet) appendRecords(ctx context.Context, recs []queue.Record) erro
 	}
 	qs.stamper.stampRecords(recs)
 
-	diskOnly := retrying.HasSender(ctx)
+	diskOnly := telemetry.HasSender(ctx)
 	err := qs.main.appendRecords(recs, diskOnly)
 	if err != nil && recs[0].Barrier != 0 {
 		qs.stamper.repeatBarrier()

@@ -13,7 +13,6 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
@@ -45,11 +44,11 @@ type queueRunner struct {
 	lastBatch   int                    // the latest one in a guest queue; guarded by incomingStream.storing
 	series      seriesIndex            // of a queue of series
 	progress    queueProgress
-	load        func(context.Context, *queue.Log)
+	load        func(context.Context, *queue.Queue)
 	openTimeout time.Duration
 
-	ready    chan struct{}   // closed when records may be appended
-	appended atomictime.Time // time of the last append
+	ready    chan struct{}    // closed when records may be appended
+	appended syncs.AtomicTime // time of the last append
 
 	ctx     context.Context // of the delivery
 	cancel  func()
@@ -90,13 +89,13 @@ func (qs *queueSet) newRunner(role queueRole, name, root string, log *slog.Logge
 	case tenantRole:
 		r.tenant.Store(new(strings.TrimPrefix(name, qs.side.nameTenantQueue(""))))
 	case guestRole:
-		r.load = func(_ context.Context, q *queue.Log) {
+		r.load = func(_ context.Context, q *queue.Queue) {
 			if r.tenantHash != "" {
 				q.Last(seriesTailBytes, func(rec queue.Record) { r.tenant.Store(new(qs.readTenant(rec))) })
 			}
 		}
 	case seriesRole:
-		r.load = func(_ context.Context, q *queue.Log) {
+		r.load = func(_ context.Context, q *queue.Queue) {
 			q.Last(seriesTailBytes, func(rec queue.Record) { qs.indexRecord(r, rec) })
 		}
 	}
@@ -196,7 +195,7 @@ func (r *queueRunner) attachContext(ctx context.Context) {
 }
 
 // loadMainQueue runs when the main queue has been opened, before anything is appended.
-func (qs *queueSet) loadMainQueue(ctx context.Context, q *queue.Log) {
+func (qs *queueSet) loadMainQueue(ctx context.Context, q *queue.Queue) {
 	qs.adoptBacklog(ctx)
 	if qs.protocol.Load != nil {
 		qs.protocol.Load(q)

@@ -337,7 +337,7 @@ func (s *Set[C, H]) Opened() bool {
 // began.
 func (s *Set[C, H]) Health() (since time.Time, err error) {
 	for _, e := range s.endpoints.Load() {
-		at, side, reason := e.Trouble()
+		at, side, reason := e.Fault()
 		switch {
 		case side:
 			return at, fmt.Errorf("endpoint %s, %w", e.key, reason)

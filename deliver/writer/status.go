@@ -151,9 +151,9 @@ func mergeDiskStats(sum *queue.Stats, s queue.Stats) {
 	}
 }
 
-// Trouble returns why the endpoint is unhealthy, or nil, and the time at which that state began.
+// Fault returns why the endpoint is unhealthy, or nil, and the time at which that state began.
 // side is true if the reason concerns only a tenant or a guest queue.
-func (e *Endpoint) Trouble() (since time.Time, side bool, reason error) {
+func (e *Endpoint) Fault() (since time.Time, side bool, reason error) {
 	for _, qs := range slices.Backward(e.listSets()) {
 		if at, isSide, err := qs.findTrouble(); err != nil || reason == nil {
 			reason = err

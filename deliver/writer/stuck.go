@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/order"
 )
@@ -17,15 +17,15 @@ import (
 
 // queueProgress tracks the delivery of one local queue for its coordinator.
 type queueProgress struct {
-	failed  atomictime.Time // latest failure
-	suspect atomic.Bool     // that failure may be due to the content of the request
+	failed  syncs.AtomicTime // latest failure
+	suspect atomic.Bool      // that failure may be due to the content of the request
 
-	active    atomictime.Time                // see order.Local.Active
+	active    syncs.AtomicTime               // see order.Local.Active
 	throttled atomic.Bool                    // the latest response was a rate limit
 	latest    atomic.Pointer[order.Response] // nil: none
 
-	accepted atomictime.Time // the latest accepted request
-	trials   atomic.Int32    // requests that were quarantined since
+	accepted syncs.AtomicTime // the latest accepted request
+	trials   atomic.Int32     // requests that were quarantined since
 
 	// These fields belong to the coordinator.
 	head     time.Time

@@ -18,7 +18,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/divvy-collector/divvy/discovery/sdguard/cloudguard"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 // Unknown is the placeholder for a configuration that sets no region.
@@ -76,7 +76,7 @@ func (l *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 	for ctx.Err() == nil {
 		d, err := l.openDiscoverer(ctx)
 		if err == nil {
-			cloudguard.Install(d)
+			sdguard.InstallForClouds(d)
 			d.Run(ctx, up)
 			return
 		}

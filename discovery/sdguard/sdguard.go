@@ -5,8 +5,6 @@ package sdguard
 import (
 	sd "github.com/prometheus/prometheus/discovery"
 
-	"github.com/divvy-collector/divvy/discovery/sdguard/cloudguard"
-	"github.com/divvy-collector/divvy/discovery/sdguard/consulguard"
 	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
@@ -21,8 +19,8 @@ func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discovere
 		return nil, err
 	}
 
-	cloudguard.Install(d)
-	consulguard.Install(d)
+	InstallForClouds(d)
+	InstallForConsul(d)
 	return Detach(d), nil
 }
 

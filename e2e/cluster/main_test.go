@@ -92,7 +92,7 @@ func runInCluster(m *testing.M) (code int, err error) {
 // requireCluster skips a test outside make long and make cluster-test.
 func requireCluster(t *testing.T) {
 	t.Helper()
-	testenv.Require(t)
+	testenv.RequireLong(t)
 	if api == nil {
 		t.Fatal("-image is not set: run make cluster-test")
 	}

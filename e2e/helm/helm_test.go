@@ -13,7 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 const chart = "../../deploy/helm/divvy"
@@ -53,7 +53,7 @@ func runHelm(t *testing.T, args ...string) (string, error) {
 	if testing.Short() {
 		t.Skip("needs Helm; make chart runs it")
 	}
-	integration.Require(t, "Helm and the built binary")
+	testenv.RequireIntegration(t, "Helm and the built binary")
 
 	var messages strings.Builder
 	cmd := exec.Command(*helm, args...)

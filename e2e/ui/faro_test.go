@@ -14,7 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 var faroSDK = flag.String("faro", "", "`folder` with the bundles of Faro's web SDK")
@@ -63,7 +63,7 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	if *faroSDK == "" {
 		t.Skip("runs in make long")
 	}
-	address := testport.ReserveAddr(t)
+	address := testnet.ReserveAddr(t)
 	output := filepath.Join(t.TempDir(), "out.json")
 	mux := http.NewServeMux()
 	t.Setenv("FARO_OUTPUT", output)

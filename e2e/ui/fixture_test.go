@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // A fixture is the environment of one test: targets, a receiver, and the nodes' configuration.
@@ -62,7 +62,7 @@ func newFixture(t *testing.T, targets int) *fixture {
 	}))
 	t.Cleanup(func() { fx.fleet.CloseClientConnections(); fx.fleet.Close(); fx.sink.Close() })
 	for range 3 {
-		fx.addrs = append(fx.addrs, testport.ReserveAddr(t))
+		fx.addrs = append(fx.addrs, testnet.ReserveAddr(t))
 	}
 	return fx
 }

@@ -10,5 +10,5 @@ require (
 
 require github.com/go-json-experiment/json v0.0.0-20260623181947-01eb4420fa68 // indirect
 
-// The tests reserve their ports with testkit/testnet/testport.
+// The tests reserve their ports with testkit/testnet.
 replace github.com/divvy-collector/divvy => ../..

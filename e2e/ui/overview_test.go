@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // overviewConfig adds lines and spans to the samples of config. It takes the path of a log, the URL
@@ -75,7 +75,7 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 
 	dir := t.TempDir()
 	writeLog(t, dir, "app.log", slices.Repeat([]string{"GET /"}, 40)...)
-	otlp := testport.ReserveAddr(t)
+	otlp := testnet.ReserveAddr(t)
 	fx := newFixture(t, 12)
 	fx.config += fmt.Sprintf(overviewConfig, dir+"/app.log", receiver.URL, otlp)
 	fx.startNodes("a", "b", "c")

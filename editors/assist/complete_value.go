@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/editors/outline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 // A valueCompleter lists the choices at one place in the value of an argument.
@@ -63,7 +63,7 @@ func (v *valueCompleter) listAllowedValues() []Item {
 		return nil
 	}
 
-	typeName := refpage.TypeName(field.Type)
+	typeName := manual.TypeName(field.Type)
 	isInList := len(v.brackets) == 1 && v.brackets[0].Role == outline.List
 	if isInList && typeName == "list of strings" {
 		typeName = "string"
@@ -214,7 +214,7 @@ func (v *valueCompleter) newReferenceItem(block *outline.Statement, export graph
 	item := Item{
 		Label:  name,
 		Kind:   ReferenceItem,
-		Detail: refpage.TypeName(export.Type),
+		Detail: manual.TypeName(export.Type),
 		Help:   v.lang.help.DescribeExport(block.Name.Text, export.Name).Meaning,
 		Text:   name,
 	}

@@ -4,12 +4,12 @@ import (
 	"fmt"
 
 	"github.com/divvy-collector/divvy/editors/outline"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // An effect is a consequence of a new ID for the component types with a trait.
 type effect struct {
-	trait   trait.Set
+	trait   component.Traits
 	warning string
 
 	// keptBy names the argument that avoids the effect if it is set to the present ID.
@@ -18,33 +18,33 @@ type effect struct {
 
 var effects = []effect{
 	{
-		trait:   trait.NamesScrapeJob,
+		trait:   component.NamesScrapeJob,
 		warning: "the job label changes for the targets that have none",
 		keptBy:  "job_name",
 	},
 	{
-		trait:   trait.NamesLogJob,
+		trait:   component.NamesLogJob,
 		warning: "the job label of its lines changes, unless a target, labels or a rule sets it",
 	},
 	{
-		trait:   trait.NamesInstance,
+		trait:   component.NamesInstance,
 		warning: "the instance label of its targets changes",
 	},
 	{
-		trait:   trait.NamesSharedInstance,
+		trait:   component.NamesSharedInstance,
 		warning: "the instance label of its target changes if it has several data sources",
 	},
 	{
-		trait: trait.StoresQueue,
+		trait: component.StoresQueue,
 		warning: "its queue stays on disk under the old name, and is not delivered; " +
 			"apply the change when the queue is empty, which divvy fleet plan shows",
 	},
 	{
-		trait:   trait.StoresPositions,
+		trait:   component.StoresPositions,
 		warning: "its positions stay on disk under the old name, so lines may be sent again or skipped",
 	},
 	{
-		trait:   trait.StoresState,
+		trait:   component.StoresState,
 		warning: "its state stays on disk under the old name, so its counters start again",
 	},
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/editors/help"
 	"github.com/divvy-collector/divvy/editors/outline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 var anyType = reflect.TypeFor[any]()
@@ -126,7 +126,7 @@ func formatType(f graph.Field) string {
 	case f.IsBlock:
 		text = "block"
 	default:
-		text = refpage.TypeName(f.Type)
+		text = manual.TypeName(f.Type)
 	}
 
 	if f.IsRequired {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/pipeline/graph"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 // A snippet builds the text of a completion in two forms: with the tab stops of the Language Server
@@ -117,7 +117,7 @@ func (s *snippet) writeNestedBlock(f skeleton, indent string) {
 
 // writeValue adds the default of an argument, or else an empty value of its type.
 func (s *snippet) writeValue(t reflect.Type, defaultValue string) {
-	typeName := refpage.TypeName(t)
+	typeName := manual.TypeName(t)
 	isText := strings.HasPrefix(typeName, "string") || typeName == "duration" || typeName == "secret"
 
 	switch {

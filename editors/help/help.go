@@ -9,13 +9,12 @@ import (
 
 	"github.com/divvy-collector/divvy/docs"
 	"github.com/divvy-collector/divvy/web/manual"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
 )
 
 // An Index holds the descriptions. It is immutable.
 type Index struct {
-	pages     map[string]refpage.Page // of the reference, by name
-	sections  map[string]section      // of the blocks that are not components, by name
+	pages     map[string]manual.ReferencePage // of the reference, by name
+	sections  map[string]section              // of the blocks that are not components, by name
 	functions []Function
 }
 
@@ -36,10 +35,10 @@ type Function struct {
 
 // Load reads the embedded manual.
 func Load() *Index {
-	x := &Index{pages: map[string]refpage.Page{}, sections: loadSections()}
+	x := &Index{pages: map[string]manual.ReferencePage{}, sections: loadSections()}
 	for _, name := range docs.ListPages("reference/") {
 		text, _ := docs.ReadPage(name)
-		x.pages[path.Base(name)] = refpage.Parse(text)
+		x.pages[path.Base(name)] = manual.ParseReference(text)
 	}
 	x.pages["import.http"] = x.pages["remote.http"]
 
@@ -70,7 +69,7 @@ func (x *Index) DescribeBlock(name string) (text, topic string) {
 
 // DescribeExport returns the entry of a component type's export.
 func (x *Index) DescribeExport(block, name string) Entry {
-	row, _ := x.pages[block].FindRow(refpage.ExportsHeading, name)
+	row, _ := x.pages[block].FindRow(manual.ExportsHeading, name)
 	return newEntry(row)
 }
 
@@ -93,9 +92,9 @@ func (x *Index) DescribeArgument(block string, path []string) Entry {
 }
 
 // findRow searches a page, and the pages with the shared arguments of the enclosing blocks.
-func (x *Index) findRow(name string, path []string) (refpage.Row, bool) {
+func (x *Index) findRow(name string, path []string) (manual.ReferenceRow, bool) {
 	page := x.pages[name]
-	if row, ok := page.FindRow(refpage.ArgumentsHeading, strings.Join(path, " > ")); ok {
+	if row, ok := page.FindRow(manual.ArgumentsHeading, strings.Join(path, " > ")); ok {
 		return row, true
 	}
 
@@ -111,12 +110,12 @@ func (x *Index) findRow(name string, path []string) (refpage.Row, bool) {
 	if len(path) > 1 && strings.HasPrefix(path[1], "stage.") {
 		return x.findRow(name, path[1:])
 	}
-	return refpage.Row{}, false
+	return manual.ReferenceRow{}, false
 }
 
 func unescapeCell(text string) string { return strings.ReplaceAll(text, `\|`, "|") }
 
-func newEntry(row refpage.Row) Entry {
+func newEntry(row manual.ReferenceRow) Entry {
 	e := Entry{Meaning: removeLinks(unescapeCell(row.Meaning))}
 
 	if strings.HasPrefix(row.Default, "`") {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/testkit/script"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 func TestValuesOfADescription(t *testing.T) {
@@ -37,7 +37,7 @@ func TestValuesOfTheReference(t *testing.T) {
 
 func listAllValues(x *Index) string {
 	lines := map[string]bool{}
-	add := func(path string, row refpage.Row) {
+	add := func(path string, row manual.ReferenceRow) {
 		values := newEntry(row).ListValues([]string{"BLOCKS"})
 		isText := row.Type == "" || row.Type == "string" || row.Type == "list of strings"
 		if isText && values != nil {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/web/manual"
-	"github.com/divvy-collector/divvy/web/manual/refpage"
 )
 
 // otherBlocks lists the blocks that the page "blocks" describes, each in a section of its name.
@@ -19,8 +18,8 @@ var otherBlocks = []string{
 type section struct {
 	topic          string
 	firstParagraph string
-	rows           map[string]refpage.Row // by the name of the argument or nested block
-	shared         string                 // the page of the reference with further arguments
+	rows           map[string]manual.ReferenceRow // by the name of the argument or nested block
+	shared         string                         // the page of the reference with further arguments
 }
 
 func loadSections() map[string]section {
@@ -38,12 +37,12 @@ func loadSections() map[string]section {
 var (
 	// tableRow matches the names, the default and the meaning.
 	tableRow   = regexp.MustCompile("(?m)^\\| (`.*?) \\|(.*?)\\| (.*) \\|$")
-	sharedLink = regexp.MustCompile(refpage.SharedArgumentsPrefix + ` \[.*?\]\(reference/([\w.-]+)\.md\)`)
+	sharedLink = regexp.MustCompile(manual.SharedArgumentsPrefix + ` \[.*?\]\(reference/([\w.-]+)\.md\)`)
 )
 
 func parseSection(topic, markdown string) section {
 	_, text, _ := strings.Cut(markdown, "\n\n")
-	s := section{topic: topic, rows: map[string]refpage.Row{}}
+	s := section{topic: topic, rows: map[string]manual.ReferenceRow{}}
 	s.firstParagraph, _, _ = strings.Cut(text, "\n")
 
 	if link := sharedLink.FindStringSubmatch(text); link != nil {
@@ -53,7 +52,7 @@ func parseSection(topic, markdown string) section {
 	for _, cells := range tableRow.FindAllStringSubmatch(text, -1) {
 		for path := range strings.SplitSeq(cells[1], ", ") {
 			words := strings.Fields(strings.Trim(path, "`"))
-			s.rows[words[len(words)-1]] = refpage.Row{Default: strings.TrimSpace(cells[2]), Meaning: cells[3]}
+			s.rows[words[len(words)-1]] = manual.ReferenceRow{Default: strings.TrimSpace(cells[2]), Meaning: cells[3]}
 		}
 	}
 	return s

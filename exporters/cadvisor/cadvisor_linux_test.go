@@ -23,13 +23,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // createCgroup creates a cgroup below the root for the duration of the test, and returns its path.
 func createCgroup(t *testing.T, name string) string {
 	t.Helper()
-	integration.Require(t, "root and cgroups")
+	testenv.RequireIntegration(t, "root and cgroups")
 	if os.Getuid() != 0 {
 		t.Skip("only root can create cgroups")
 	}

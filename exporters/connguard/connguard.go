@@ -1,4 +1,5 @@
-// Package connguard turns the first response of another kind of server into a clear error.
+// Package connguard guards the connections of exporters. It turns the first response of another kind
+// of server, and the panic of an SQL driver, into a clear error.
 //
 // A client library that is given a wrong port reads an SSH banner or an HTTP status line as a
 // length. It then allocates up to gigabytes, or waits for them, and reports an unrelated error.

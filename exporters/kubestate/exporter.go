@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -32,7 +31,7 @@ var ErrUnknownShard = errors.New("unknown shard")
 
 // Config connects an Exporter to its node. Only Run calls its functions, which must not block.
 type Config struct {
-	Node    *hostshare.Node        // nil: there is no cluster, so the node watches all shards
+	Node    *owner.HostWatcher     // nil: there is no cluster, so the node watches all shards
 	Memory  *memory.Account        // admits the stored series; nil: no limit
 	Locate  func(Shard) owner.Spot // returns the keys of a shard's target
 	Publish func([]Shard)          // receives all shards once they are known, and after each change

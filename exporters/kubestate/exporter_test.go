@@ -14,7 +14,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
@@ -48,7 +47,7 @@ func TestOnlyOwnerAndSuccessorWatch(t *testing.T) {
 			members[i].From = time.Now()
 		}
 		view := cell.New(owner.NewView(members...))
-		node := &hostshare.Node{Name: "a", Preview: func() (owner.View, bool) { return view.Load(), true }}
+		node := &owner.HostWatcher{Name: "a", Preview: func() (owner.View, bool) { return view.Load(), true }}
 		e := startExporter(t, api.Config(), podsAndNodes, node)
 
 		// checkWatched compares the watches with the assignment at an instant.

@@ -18,7 +18,6 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/memory/memorytest"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/testkit/kubefake"
 	"github.com/divvy-collector/divvy/testkit/testnet"
 )
@@ -76,7 +75,7 @@ type fixture struct {
 	heap   *memorytest.Heap
 }
 
-func startExporter(t *testing.T, api *rest.Config, settings Settings, node *hostshare.Node) *fixture {
+func startExporter(t *testing.T, api *rest.Config, settings Settings, node *owner.HostWatcher) *fixture {
 	t.Helper()
 	f := &fixture{t: t, shards: cell.New[[]Shard](nil), status: cell.New(Status{})}
 	account, heap := memorytest.NewAccount(memoryLimitBytes)

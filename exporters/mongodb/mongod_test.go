@@ -13,7 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 var mongod = flag.String("mongod", "", "path of MongoDB's server")
@@ -22,7 +22,7 @@ func TestRealServerReportsItsDocuments(t *testing.T) {
 	if *mongod == "" {
 		t.Skip("runs in make long")
 	}
-	port := fmt.Sprint(testport.Reserve(t))
+	port := fmt.Sprint(testnet.ReservePort(t))
 	server := exec.CommandContext(t.Context(), *mongod, "--bind_ip", "127.0.0.1", "--port", port, "--nounixsocket", "--dbpath", t.TempDir())
 	if err := server.Start(); err != nil {
 		t.Fatal(err)

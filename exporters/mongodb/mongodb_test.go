@@ -13,7 +13,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // startFakeServer starts a server for MongoDB's wire protocol and returns its address. It selects a
@@ -111,7 +111,7 @@ func TestFirstScrapeIsComplete(t *testing.T) {
 }
 
 func TestUnreachableServerIsDown(t *testing.T) {
-	page := scrape(t, Settings{URI: "mongodb://" + testport.ReserveAddr(t) + "/?connectTimeoutMS=100&serverSelectionTimeoutMS=100"})
+	page := scrape(t, Settings{URI: "mongodb://" + testnet.ReserveAddr(t) + "/?connectTimeoutMS=100&serverSelectionTimeoutMS=100"})
 	if !strings.Contains(page, `mongodb_up{cluster_role=""} 0`) {
 		t.Errorf("mongodb_up is not 0 in\n%s", page)
 	}

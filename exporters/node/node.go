@@ -1,4 +1,5 @@
-// Package node exports host metrics, using the collectors of Prometheus' node_exporter.
+// Package node exports host metrics, using the collectors of Prometheus' node_exporter and its own for
+// text files.
 //
 // The collectors keep their settings in process-wide flags. They read some when they are created
 // and others whenever they collect. To have its own settings, a Node creates its own collectors and

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 var discardLog = slog.New(slog.NewTextHandler(io.Discard, nil))
@@ -47,7 +47,7 @@ func newTestNode(t *testing.T, s Settings) *Node {
 // Two nodes keep different settings for the same collector, regardless of the order in which they
 // are created and scraped.
 func TestEachNodeHasItsOwnSettings(t *testing.T) {
-	integration.RequireLinux(t, "the collectors of node_exporter")
+	testenv.RequireLinux(t, "the collectors of node_exporter")
 	newNode := func(exclude, guest string) *Node {
 		return newTestNode(t, Settings{Collectors: []string{"netdev", "cpu"}, Flags: map[string][]string{
 			"collector.netdev.device-exclude": {exclude}, "collector.netdev.netlink": {"false"}, "collector.cpu.guest": {guest},
@@ -72,7 +72,7 @@ func TestEachNodeHasItsOwnSettings(t *testing.T) {
 
 // A repeatable flag does not keep the values of another node.
 func TestRepeatedFlagsDoNotAccumulate(t *testing.T) {
-	integration.RequireLinux(t, "the collectors of node_exporter")
+	testenv.RequireLinux(t, "the collectors of node_exporter")
 	newNode := func(names ...string) *Node {
 		return newTestNode(t, Settings{Collectors: []string{"sysctl"}, Flags: map[string][]string{"collector.sysctl.include": names}})
 	}
@@ -83,7 +83,7 @@ func TestRepeatedFlagsDoNotAccumulate(t *testing.T) {
 }
 
 func TestWrongSettingNamesItsCollector(t *testing.T) {
-	integration.RequireLinux(t, "the collectors of node_exporter")
+	testenv.RequireLinux(t, "the collectors of node_exporter")
 	_, err := New(Settings{Collectors: []string{"netdev"}, Flags: map[string][]string{
 		"collector.netdev.device-exclude": {"a"}, "collector.netdev.device-include": {"b"},
 	}}, discardLog)

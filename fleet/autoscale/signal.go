@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // A Result is the number of nodes that a cluster needs, in the form that users see.
@@ -211,7 +211,7 @@ func (s *signal) describe(t totals, least int, obstacle string) string {
 
 // formatTargets returns a number of targets with its verb, such as "2 targets are".
 func formatTargets(n int) string {
-	return fmt.Sprintf("%d %s", n, words.Verb(n, "target is", "targets are"))
+	return fmt.Sprintf("%d %s", n, humanize.Verb(n, "target is", "targets are"))
 }
 
 // mergeSignals returns the signal from which a decision continues: the latest one, with the largest

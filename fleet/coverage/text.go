@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // Text describes the fault and its fix. isVolatile is true if the differing label has new values in
@@ -18,7 +18,7 @@ func (p *Place) Text(isVolatile bool) string {
 	case len(p.unclusteredOn) > 0:
 		return fmt.Sprintf("%s %s all targets of this component, which other nodes share out: "+
 			"give it the same clustering block on every node",
-			words.List(p.unclusteredOn), words.Verb(len(p.unclusteredOn), "scrapes", "scrape"))
+			humanize.List(p.unclusteredOn), humanize.Verb(len(p.unclusteredOn), "scrapes", "scrape"))
 	case len(p.Labels) > 0 && isVolatile:
 		return fmt.Sprintf("%s has a fresh value each time: %s; %s", describeLabel(p.Labels[0]), p.describeEffect(),
 			suggestFixForVolatile(p.Labels[0]))
@@ -30,8 +30,8 @@ func (p *Place) Text(isVolatile bool) string {
 			"if a change is being rolled out, this ends when the last node has it; otherwise %s",
 			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
 	case len(p.missingOn) > 0:
-		return fmt.Sprintf("%s %s not find it: %s; compare the discovered targets of these nodes", words.List(p.missingOn),
-			words.Verb(len(p.missingOn), "does", "do"), p.describeServers())
+		return fmt.Sprintf("%s %s not find it: %s; compare the discovered targets of these nodes", humanize.List(p.missingOn),
+			humanize.Verb(len(p.missingOn), "does", "do"), p.describeServers())
 	}
 	return fmt.Sprintf("%s: nodes do not agree on who is in the cluster", p.describeServers())
 }
@@ -69,7 +69,7 @@ func (p *Place) hasAgreedOwner() bool {
 func (p *Place) describeEffect() string {
 	if p.hasAgreedOwner() {
 		return fmt.Sprintf("%s %s it in every interval, but its series change when it moves",
-			words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
+			humanize.List(p.Servers), humanize.Verb(len(p.Servers), "scrapes", "scrape"))
 	}
 	return "each node takes it for a target of its own, and " + p.describeServers()
 }
@@ -81,11 +81,11 @@ func (p *Place) describeServers() string {
 		return "nobody scrapes it"
 	case p.Multiple > 0:
 		return fmt.Sprintf("%s %s it, more than once in all",
-			words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
+			humanize.List(p.Servers), humanize.Verb(len(p.Servers), "scrapes", "scrape"))
 	case p.Unowned > 0:
-		return fmt.Sprintf("some of its series are scraped by no node, the others by %s", words.List(p.Servers))
+		return fmt.Sprintf("some of its series are scraped by no node, the others by %s", humanize.List(p.Servers))
 	}
-	return fmt.Sprintf("only %s scrapes it now, but other nodes may start to", words.List(p.Servers))
+	return fmt.Sprintf("only %s scrapes it now, but other nodes may start to", humanize.List(p.Servers))
 }
 
 // suggestFix describes how to make the labels equal on all nodes.
@@ -96,7 +96,7 @@ func suggestFix(labels []string) string {
 
 	var others string
 	if len(labels) > 1 {
-		others = fmt.Sprintf(" (%s, too)", words.List(labels[1:]))
+		others = fmt.Sprintf(" (%s, too)", humanize.List(labels[1:]))
 	}
 	return "remove node-specific values, such as constants.hostname or sys.env, " +
 		"from the rule or the target that sets it" + others

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -82,7 +82,7 @@ func (b Backlog) FormatItems() string {
 	if b.Items == 1 {
 		return "1 " + strings.TrimSuffix(unit, "s")
 	}
-	return words.Number(int(b.Items)) + " " + unit
+	return humanize.Number(int(b.Items)) + " " + unit
 }
 
 // ExplainLag returns the backlog that explains the lag of a node's endpoint. Its State is relayed,
@@ -248,7 +248,7 @@ func listPeerReports(queues []status.Endpoint, state BacklogState) (list []Backl
 func describeLastReports(backlogs ...Backlog) string {
 	var parts []string
 	for _, b := range backlogs {
-		parts = append(parts, fmt.Sprintf("%s for %s (%s) at %s", b.FormatItems(), b.URL, b.Component, words.Time(b.Seen)))
+		parts = append(parts, fmt.Sprintf("%s for %s (%s) at %s", b.FormatItems(), b.URL, b.Component, humanize.TimeInUTC(b.Seen)))
 	}
 	return fmt.Sprintf("node %s last reported a backlog of %s", backlogs[0].Node, strings.Join(parts, ", and of "))
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -31,8 +31,8 @@ type briefExchange struct {
 	cache      briefCache           // belongs to Run
 	peersAreUp atomic.Bool          // the last briefs have ruled out failing targets
 
-	surveyedAt   time.Time       // when all briefs were last requested; belongs to Run
-	standInUntil atomictime.Time // see findCheck
+	surveyedAt   time.Time        // when all briefs were last requested; belongs to Run
+	standInUntil syncs.AtomicTime // see findCheck
 }
 
 // buildBrief returns this node's brief.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -144,7 +144,7 @@ func dropRedundantProblems(problems []NodeProblem, queues []status.Endpoint, now
 // because it may stand for several nodes.
 func describeDelivery(p Problem, e status.Endpoint, now time.Time) string {
 	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Delay().Round(time.Second))
-	since := words.Time(p.Since)
+	since := humanize.TimeInUTC(p.Since)
 
 	var text string
 	beforeErr := ": "

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // Limits of the groups that a node reports. The newest ones have priority.
@@ -145,9 +145,9 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 
 // describeDownShare returns a phrase such as "2 of 5 targets down in job db". total is 0 if it is not known.
 func describeDownShare(p Problem, total int) string {
-	share := words.Count(p.Count, "target")
+	share := humanize.CountOf(p.Count, "target")
 	if total >= p.Count {
-		share = words.Number(p.Count) + " of " + words.Count(total, "target")
+		share = humanize.Number(p.Count) + " of " + humanize.CountOf(total, "target")
 	}
 
 	if p.App != "" {

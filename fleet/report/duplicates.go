@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
@@ -164,7 +164,7 @@ func mergeDuplicates(list []duplicate) (all duplicate) {
 func (d duplicate) toProblem(id string) Problem {
 	p := Problem{Code: condition.TargetsDuplicated, Component: id, Count: d.count, Nodes: NewNodeSet(d.nodes...)}
 
-	fault := "send the same series of " + words.Count(d.count, "target")
+	fault := "send the same series of " + humanize.CountOf(d.count, "target")
 	if !d.isCertain {
 		p.Severity = SeverityNote
 		fault = "may " + fault
@@ -176,6 +176,6 @@ func (d duplicate) toProblem(id string) Problem {
 	}
 
 	p.Cause = fmt.Sprintf("several nodes %s: %s", fault, remedy)
-	p.Text = fmt.Sprintf("%s: nodes %s %s: %s", id, words.List(d.nodes), fault, remedy)
+	p.Text = fmt.Sprintf("%s: nodes %s %s: %s", id, humanize.List(d.nodes), fault, remedy)
 	return applyRule(p)
 }

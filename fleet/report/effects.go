@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // This file merges the effects of a fault into one problem.
@@ -72,7 +72,7 @@ func mergeQuorumProblems(list []Problem, q Quorum) (merged []Problem) {
 
 	if first >= 0 && merged[first].Severity == SeverityLost {
 		merged[first].Cause = fmt.Sprintf("the cluster has %d of %s, so shared targets are not scraped",
-			q.Serving, words.Count(q.Needed, "required member"))
+			q.Serving, humanize.CountOf(q.Needed, "required member"))
 	}
 	return merged
 }

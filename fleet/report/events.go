@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // mergeEvents merges the events of several nodes, oldest first. Observations of the same change
@@ -52,9 +52,9 @@ func (e *Event) merge(other Event) {
 	// Partial observations count different targets, so their numbers add up.
 	bothArePartial := e.IsPartial && other.IsPartial
 	if bothArePartial && e.Moved > 0 && other.Moved > 0 {
-		text := strings.TrimSuffix(e.Text, words.Count(e.Moved, "target"))
+		text := strings.TrimSuffix(e.Text, humanize.CountOf(e.Moved, "target"))
 		e.Moved += other.Moved
-		e.Text = text + words.Count(e.Moved, "target")
+		e.Text = text + humanize.CountOf(e.Moved, "target")
 	} else if other.Moved > e.Moved {
 		e.Moved = other.Moved
 		e.Text = other.Text

@@ -9,7 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // describeFinding returns a finding as a sentence.
@@ -23,27 +23,27 @@ func describeFinding(f accounting.Finding) string {
 	span := f.Span.Round(time.Second)
 	reason := formatCause(f.Reason)
 
-	share := words.Count(int(f.Count), item)
+	share := humanize.CountOf(int(f.Count), item)
 	if f.Total >= f.Count {
-		share = words.Number(int(f.Count)) + " of " + words.Count(int(f.Total), item)
+		share = humanize.Number(int(f.Count)) + " of " + humanize.CountOf(int(f.Total), item)
 	}
 	counted := fmt.Sprintf("%s in the last %s: %s", share, span, reason)
 
 	switch {
 	case f.Kind == accounting.Discards && f.Response != "":
 		return fmt.Sprintf("at least %s lost by %s in the last %s: %s: %s",
-			words.Count(int(f.Count), item), f.Component, span, reason, f.Response)
+			humanize.CountOf(int(f.Count), item), f.Component, span, reason, f.Response)
 	case f.Kind == accounting.Discards:
-		return fmt.Sprintf("%s lost by %s in the last %s: %s", words.Count(int(f.Count), item), f.Component, span, reason)
+		return fmt.Sprintf("%s lost by %s in the last %s: %s", humanize.CountOf(int(f.Count), item), f.Component, span, reason)
 	case f.Kind == accounting.DropsAll:
 		return fmt.Sprintf("%s drops %d %% of %s since the reload at %s (%.0f %% before)",
-			subject, 100*f.Count/max(f.Total, 1), f.Unit, words.Time(f.Reloaded), 100*f.ShareBefore)
+			subject, 100*f.Count/max(f.Total, 1), f.Unit, humanize.TimeInUTC(f.Reloaded), 100*f.ShareBefore)
 	case f.Kind == accounting.IsCutOff:
-		return fmt.Sprintf("%s delivers no %s since the reload at %s: %s", subject, f.Unit, words.Time(f.Reloaded), reason)
+		return fmt.Sprintf("%s delivers no %s since the reload at %s: %s", subject, f.Unit, humanize.TimeInUTC(f.Reloaded), reason)
 	case f.Kind == accounting.IsDeadEnd:
-		return fmt.Sprintf("%s has had %s since the start, but %s", f.Component, words.Count(int(f.Count), item), describeDeadEnd(f))
+		return fmt.Sprintf("%s has had %s since the start, but %s", f.Component, humanize.CountOf(int(f.Count), item), describeDeadEnd(f))
 	case f.Kind == accounting.IsSilent:
-		return fmt.Sprintf("%s has had no %s since it was changed by the reload at %s", subject, f.Unit, words.Time(f.Reloaded))
+		return fmt.Sprintf("%s has had no %s since it was changed by the reload at %s", subject, f.Unit, humanize.TimeInUTC(f.Reloaded))
 	case f.Kind == accounting.Fails && f.Unit == accounting.Requests:
 		return subject + " rejected " + counted
 	case f.Kind == accounting.Fails:
@@ -137,7 +137,7 @@ func (ff fleetFinding) describeEnd() string {
 	if !ff.hasEnded {
 		return ""
 	}
-	return "; this ended at " + words.Time(ff.Latest)
+	return "; this ended at " + humanize.TimeInUTC(ff.Latest)
 }
 
 // prefixReason returns the reason after the fate of the items, such as "lines are lost: REASON".
@@ -163,7 +163,7 @@ func (ff fleetFinding) newProblem() Problem {
 	p.Severity = ff.overrideSeverity()
 	p.Since = ff.Since
 	p.Nodes = NewNodeSet(ff.nodes...)
-	p.Text = words.List(ff.nodes) + ": " + addExample(describeFinding(ff.Finding), ff.Example) + ff.describeEnd()
+	p.Text = humanize.List(ff.nodes) + ": " + addExample(describeFinding(ff.Finding), ff.Example) + ff.describeEnd()
 	p.Cause = addExample(ff.describeCause(), ff.Example)
 	return applyRule(p)
 }
@@ -256,7 +256,7 @@ func (ff fleetFinding) isLossOf(p Problem) bool {
 
 // addLossTo returns the problem of an endpoint with the items that it has lost.
 func (ff fleetFinding) addLossTo(p Problem) Problem {
-	items := words.Count(int(ff.Count), strings.TrimSuffix(string(ff.Unit), "s"))
+	items := humanize.CountOf(int(ff.Count), strings.TrimSuffix(string(ff.Unit), "s"))
 	p.Text += fmt.Sprintf(" (%s lost in the last %s: %s%s)", items, ff.Span.Round(time.Second), ff.Reason, ff.describeEnd())
 	if p.Severity != SeverityLost {
 		p.Severity = SeverityLost

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // maxAlike is the number of rows for the problems that differ only in their jobs or endpoints.
@@ -49,7 +49,7 @@ func (p Problem) addAlike(others []Problem) Problem {
 		nodes = append(nodes, other.Nodes.Names()...)
 	}
 
-	clause := "; likewise " + words.List(subjects)
+	clause := "; likewise " + humanize.List(subjects)
 	p.Text += clause
 	p.Cause += clause
 	p.Nodes = NewNodeSet(nodes...)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // This file merges the problems that the nodes report, by their fields.
@@ -161,11 +161,11 @@ func (g *problemGroup) describe(f *Fleet) Problem {
 	p := g.merge(f.At)
 	p.Nodes = NewNodeSet(g.nodes...)
 	if names := p.Nodes.Names(); !p.isNote() || len(names) < len(f.Nodes) {
-		p.Text = words.List(names) + ": " + p.Text
+		p.Text = humanize.List(names) + ": " + p.Text
 	}
 
 	if len(g.delayed) > 0 {
-		clause := "; this also delays " + words.List(NewNodeSet(g.delayed...).Names())
+		clause := "; this also delays " + humanize.List(NewNodeSet(g.delayed...).Names())
 		p.Text += clause
 		p.Cause += clause
 	}
@@ -244,7 +244,7 @@ func (g *problemGroup) addEndpoints(p Problem) Problem {
 		}
 	}
 	if more := p.Count - maxExamples; more > 0 {
-		causes = append(causes, "and "+words.Number(more)+" more")
+		causes = append(causes, "and "+humanize.Number(more)+" more")
 	}
 
 	p.Endpoint = ""

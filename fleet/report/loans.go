@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -96,7 +96,7 @@ func newBalanceEvent(node string, given map[string]int, date time.Time, busy []s
 		e.Moved += n
 	}
 
-	gave := fmt.Sprintf("gave %s to %s", words.Count(e.Moved, "target"), words.List(slices.Sorted(maps.Keys(given))))
+	gave := fmt.Sprintf("gave %s to %s", humanize.CountOf(e.Moved, "target"), humanize.List(slices.Sorted(maps.Keys(given))))
 	switch {
 	case slices.Contains(busy, node):
 		e.Busy = node
@@ -122,7 +122,7 @@ func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time)
 		return ""
 	}
 	if i < 0 {
-		return fmt.Sprintf("lent since %s, so that the load is even", words.Time(lent))
+		return fmt.Sprintf("lent since %s, so that the load is even", humanize.TimeInUTC(lent))
 	}
 
 	cause := h.events[i].Busy + " was busy"
@@ -131,9 +131,9 @@ func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time)
 	}
 
 	if lent.IsZero() {
-		return fmt.Sprintf("here again since %s, because %s", words.Time(p.Since), cause)
+		return fmt.Sprintf("here again since %s, because %s", humanize.TimeInUTC(p.Since), cause)
 	}
-	return fmt.Sprintf("here since %s, lent, because %s", words.Time(p.Since), cause)
+	return fmt.Sprintf("here since %s, lent, because %s", humanize.TimeInUTC(p.Since), cause)
 }
 
 // listActiveLoans returns the loans in effect at now, with only the newest for each token.

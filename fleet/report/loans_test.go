@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -43,7 +43,7 @@ func TestLoansAreExplained(t *testing.T) {
 			for _, p := range page.Targets {
 				if p.Since.Equal(date) {
 					moved++
-					if want := fmt.Sprintf(reason, words.Time(date)); p.Why != want {
+					if want := fmt.Sprintf(reason, humanize.TimeInUTC(date)); p.Why != want {
 						t.Errorf("%s: %q; want %q", p.URL, p.Why, want)
 					}
 				}
@@ -56,7 +56,7 @@ func TestLoansAreExplained(t *testing.T) {
 			return moved, events
 		}
 		moved, events := applyLoans("here since %s, lent, because b was busy")
-		if want := []string{fmt.Sprintf("b was busy and gave %s to a", words.Count(moved, "target"))}; moved < len(loans) || !slices.Equal(events, want) {
+		if want := []string{fmt.Sprintf("b was busy and gave %s to a", humanize.CountOf(moved, "target"))}; moved < len(loans) || !slices.Equal(events, want) {
 			t.Errorf("%d targets moved by %d loans; the events are %q", moved, len(loans), events)
 		}
 		if got := w.nodes["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -163,7 +163,7 @@ func listReadLagProblems(sources []status.Source, now time.Time) (list []NodePro
 	for _, id := range order {
 		text := fmt.Sprintf("%s is %s behind in reading %s", id, worst[id].Lag.Round(time.Second), worst[id].Name)
 		if n := late[id] - 1; n > 0 {
-			text += fmt.Sprintf(" and %s", words.Count(n, "other"))
+			text += fmt.Sprintf(" and %s", humanize.CountOf(n, "other"))
 		}
 		list = append(list, newReadLagProblem(id, text, late[id], now.Add(-worst[id].Lag)))
 	}

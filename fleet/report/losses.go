@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -137,9 +137,9 @@ func (l *lossTracker) listSkipProblems(n *Node, now time.Time) []NodeProblem {
 	}
 
 	span := max(now.Sub(l.missed.Since), sampleInterval).Round(time.Second)
-	text := fmt.Sprintf("%s skipped in the last %s", words.Count(int(l.missed.Count), "scrape"), span)
+	text := fmt.Sprintf("%s skipped in the last %s", humanize.CountOf(int(l.missed.Count), "scrape"), span)
 	if len(l.skipped) > 0 && !l.skippedAt.Before(l.missed.Since) {
-		text += ": " + words.List(l.skipped)
+		text += ": " + humanize.List(l.skipped)
 	}
 	return []NodeProblem{newSkipProblem(text, l.missed.Since)}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -124,7 +124,7 @@ func newAbsenceProblem(code condition.Code, node string, since time.Time) Proble
 
 func newDeathProblem(e Event) Problem {
 	p := newAbsenceProblem(condition.NodeGone, e.Node, e.At)
-	p.Text = fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At))
+	p.Text = fmt.Sprintf("node %s died at %s and has not come back", e.Node, humanize.TimeInUTC(e.At))
 	p.Cause = "the node died and has not come back"
 	return p
 }

@@ -2,7 +2,7 @@ package report
 
 import (
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // ListOutdatedProblems returns one problem that names the nodes of versions before 0.6.0, if there
@@ -26,7 +26,7 @@ func (f *Fleet) ListOutdatedProblems() []Problem {
 	return []Problem{applyRule(Problem{
 		Code:  condition.NodeOutdated,
 		Nodes: NewNodeSet(names...),
-		Text:  words.List(names) + ": " + cause,
+		Text:  humanize.List(names) + ": " + cause,
 		Cause: cause,
 	})}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -67,7 +67,7 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	case !ok:
 		return "no node serves yet"
 	case len(r.owners) > 1:
-		return fmt.Sprintf("%s all scrape it: they do not agree on who is in the cluster", words.List(r.owners))
+		return fmt.Sprintf("%s all scrape it: they do not agree on who is in the cluster", humanize.List(r.owners))
 	case p.Owner == "":
 		return fmt.Sprintf("%s should scrape it but does not know it", a.Owner.Name)
 	}
@@ -129,7 +129,7 @@ func (t *targetTable) describeNextOwner(r *targetRow, p *Placement) string {
 			continue
 		}
 		if m, ok := r.Target.Owner(t.view, date); ok && m.Name != p.Owner {
-			return fmt.Sprintf("; %s takes it over at %s", m.Name, words.Time(date))
+			return fmt.Sprintf("; %s takes it over at %s", m.Name, humanize.TimeInUTC(date))
 		}
 	}
 	return ""
@@ -186,7 +186,7 @@ func (h *ownerHistory) explainMove(since time.Time, previous, current string, no
 			continue
 		}
 
-		at := words.Time(since)
+		at := humanize.TimeInUTC(since)
 		switch {
 		case e.Node == current && normalizeKind(e.Kind) == eventJoined:
 			return fmt.Sprintf("%s joined %s and is first on the ring; %s was before", current, at, previous)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -17,9 +17,9 @@ func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
 	r.losses.setSkippedTargets(names, now)
 
 	e := Event{At: now, Seen: r.cfg.Self, Node: r.cfg.Self, Kind: eventSkipped, Moved: -1}
-	e.Text = fmt.Sprintf("%s skipped %s", e.Node, words.Count(n, "scrape"))
+	e.Text = fmt.Sprintf("%s skipped %s", e.Node, humanize.CountOf(n, "scrape"))
 	if len(names) > 0 {
-		e.Text += " of " + words.List(names)
+		e.Text += " of " + humanize.List(names)
 	}
 	r.timeline.addEvents(e)
 }

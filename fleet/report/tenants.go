@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -42,9 +42,9 @@ func formatFailingTenants(f *status.FailingTenants, named int, describe func(sta
 
 	list := strings.Join(parts, ", ")
 	if f.Count > named {
-		list += " and " + words.Number(f.Count-named) + " more"
+		list += " and " + humanize.Number(f.Count-named) + " more"
 	}
 
-	verb := words.Verb(f.Count, "fails", "fail")
-	return fmt.Sprintf("%s %s: %s; others are delivered", words.Count(f.Count, "tenant"), verb, list)
+	verb := humanize.Verb(f.Count, "fails", "fail")
+	return fmt.Sprintf("%s %s: %s; others are delivered", humanize.CountOf(f.Count, "tenant"), verb, list)
 }

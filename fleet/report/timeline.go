@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -191,10 +191,10 @@ func (t *timeline) recordView(view owner.View, now time.Time) {
 
 // describeEvent returns e as a sentence. For an eventAside, e.Text must hold the reason.
 func describeEvent(e *Event) string {
-	date := words.Time(e.Date)
+	date := humanize.TimeInUTC(e.Date)
 	targets := "targets"
 	if e.Moved >= 0 {
-		targets = words.Count(e.Moved, "target")
+		targets = humanize.CountOf(e.Moved, "target")
 	}
 
 	switch e.Kind {

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
@@ -173,7 +173,7 @@ func TestMovesAreExplained(t *testing.T) {
 				continue
 			}
 			moved++
-			want := fmt.Sprintf("b died %s, %s is next on the ring", words.Time(died), p.Owner)
+			want := fmt.Sprintf("b died %s, %s is next on the ring", humanize.TimeInUTC(died), p.Owner)
 			if p.Previous != "b" || !p.Since.Equal(died) || p.Why != want {
 				t.Errorf("%s: since %s, previous %q, why %q; want %s", p.URL, p.Since, p.Previous, p.Why, want)
 			}
@@ -189,7 +189,7 @@ func TestMovesAreExplained(t *testing.T) {
 		page, _ = w.nodes["a"].Targets(t.Context(), Query{Limit: 100})
 		announced := 0
 		for _, p := range page.Targets {
-			if p.Owner == "b" || strings.HasSuffix(p.Why, "; b takes it over at "+words.Time(back)) {
+			if p.Owner == "b" || strings.HasSuffix(p.Why, "; b takes it over at "+humanize.TimeInUTC(back)) {
 				announced++
 			}
 		}

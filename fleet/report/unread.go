@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // Unread lists the logs that only a dead node could read, such as its files.
@@ -127,7 +127,7 @@ func (p *peerLogs) listUnread(deaths []Event) (list []Unread) {
 // Describe returns u as a sentence.
 func (u Unread) Describe() string {
 	text := fmt.Sprintf("Node %s died at %s, and no node reads its %s: %s",
-		u.Node, words.Time(u.Died), words.Count(u.Count, "log"), strings.Join(u.Names, ", "))
+		u.Node, humanize.TimeInUTC(u.Died), humanize.CountOf(u.Count, "log"), strings.Join(u.Names, ", "))
 	if u.Count > len(u.Names) {
 		text += ", …"
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // addToVerdict appends problems and notes to their lists.
@@ -164,7 +164,7 @@ func listDriftProblems(drift []Drift) (list []Problem) {
 	for _, d := range drift {
 		cause := "the configuration differs from that of " + cmp.Or(d.ComparedWith, "most nodes")
 		if len(d.Components) > 0 {
-			cause += " in " + words.List(d.Components)
+			cause += " in " + humanize.List(d.Components)
 		}
 		list = append(list, applyRule(Problem{
 			Code:  condition.ConfigDrift,
@@ -214,7 +214,7 @@ func (c *Coverage) hasProblem() bool { return c.Unowned+c.Multiple+len(c.Disagre
 // describeCause returns the fault of the coverage without an example.
 func (c *Coverage) describeCause() string {
 	describeShare := func(n int) string {
-		return fmt.Sprintf("%d of %s %s", n, words.Count(c.Targets, "target"), words.Verb(n, "is", "are"))
+		return fmt.Sprintf("%d of %s %s", n, humanize.CountOf(c.Targets, "target"), humanize.Verb(n, "is", "are"))
 	}
 
 	var parts []string
@@ -222,14 +222,14 @@ func (c *Coverage) describeCause() string {
 		parts = append(parts, describeShare(c.Unowned)+" scraped by nobody")
 	}
 	if c.UnlistedHosts > 0 {
-		parts = append(parts, fmt.Sprintf("the pods of %s are scraped by nobody", words.Count(c.UnlistedHosts, "host")))
+		parts = append(parts, fmt.Sprintf("the pods of %s are scraped by nobody", humanize.CountOf(c.UnlistedHosts, "host")))
 	}
 	if c.Multiple > 0 {
 		parts = append(parts, describeShare(c.Multiple)+" scraped more than once")
 	}
 	if len(parts) == 0 {
-		verb := words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
-		parts = append(parts, words.List(c.Disagree)+verb)
+		verb := humanize.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
+		parts = append(parts, humanize.List(c.Disagree)+verb)
 	}
 	return strings.Join(parts, ", ")
 }
@@ -245,8 +245,8 @@ func (c *Coverage) describeProblem() string {
 
 // describeProblem returns the verdict's sentence about the drifting nodes and their differences.
 func (d *Drift) describeProblem() string {
-	text := fmt.Sprintf("node %s %s another configuration than %s since %s", words.List(d.Nodes),
-		words.Verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most"), words.Time(d.Since))
+	text := fmt.Sprintf("node %s %s another configuration than %s since %s", humanize.List(d.Nodes),
+		humanize.Verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most"), humanize.TimeInUTC(d.Since))
 
 	if len(d.Changes) > 0 {
 		c := d.Changes[0]
@@ -254,12 +254,12 @@ func (d *Drift) describeProblem() string {
 		text += fmt.Sprintf(": %s is %.100s on %s and %.100s on %s",
 			setting, cmp.Or(c.After, "not set"), d.Nodes[0], cmp.Or(c.Before, "not set"), d.ComparedWith)
 		if len(d.Changes) > 1 {
-			text += ", with more differences in " + words.List(slices.Concat(d.Components, d.Files))
+			text += ", with more differences in " + humanize.List(slices.Concat(d.Components, d.Files))
 		}
 	} else if len(d.Components) > 0 {
-		text += ": " + words.List(d.Components)
+		text += ": " + humanize.List(d.Components)
 	} else if len(d.Files) > 0 {
-		text += ": " + words.List(d.Files)
+		text += ": " + humanize.List(d.Files)
 	}
 	return text
 }

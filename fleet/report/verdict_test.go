@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -109,7 +109,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 			p.DownAt = died
 		}, func(m *owner.Member) { m.Until = died })
 		missing := Problem{
-			Text: "node b died at " + words.Time(died) + " and has not come back", About: AboutCluster,
+			Text: "node b died at " + humanize.TimeInUTC(died) + " and has not come back", About: AboutCluster,
 			Severity: SeverityWarning, Cause: "the node died and has not come back",
 			Since: died.UTC(), Nodes: NewNodeSet("b"), Runbook: runbookDeadNode,
 			Code: condition.NodeGone, Endpoint: "b",

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/flows"
 )
@@ -42,7 +42,7 @@ func matchRenamed(before, after *report.Fleet) map[string]string {
 			continue
 		}
 		for _, id := range slices.Concat(removed, added[kind]) {
-			names[id] = words.List(added[kind])
+			names[id] = humanize.List(added[kind])
 		}
 	}
 	return names

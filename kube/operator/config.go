@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // A Kind is the plural API name of a custom resource.
@@ -42,7 +42,7 @@ type Config struct {
 	FileAccess bool
 
 	// Sharing is the node whose pods PodMonitors are limited to; nil: they get all pods.
-	Sharing *hostshare.Node
+	Sharing *owner.HostWatcher
 
 	// SyncTimeout is how long the initial sync may take before Health reports an error; zero means
 	// one minute. The Engine keeps trying.

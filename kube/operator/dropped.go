@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -33,12 +32,12 @@ func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Lab
 
 // yieldDropped calls yield for each target that the rules of c drop. It returns false if yield
 // does.
-func yieldDropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
+func yieldDropped(c *config.ScrapeConfig, from []*targetSource, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
 	r := newRelabeller(c)
 	for _, src := range from {
 		groups := maps.Collect(src.All())
 		isWanted := src.NewFilter(c.ServiceDiscoveryConfigs)
-		maps.DeleteFunc(groups, func(name string, _ *sources.Group) bool { return !isWanted(name) })
+		maps.DeleteFunc(groups, func(name string, _ *targetGroup) bool { return !isWanted(name) })
 
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			g := groups[name]

@@ -15,14 +15,13 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
-	"github.com/divvy-collector/divvy/kube/operator/sources"
+	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
 // An Engine watches the objects of one kind. It is safe for concurrent use.
 type Engine struct {
 	conf      *cell.Cell[Config]
-	discovery *sources.Metrics
+	discovery *discoveryMetrics
 	metrics   *metrics
 	timing    reconcileTiming
 	published map[string]*Job // the last list, by name; accessed only by Run
@@ -42,7 +41,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 
 	e := &Engine{conf: cell.New(cfg), timing: defaultTiming(), published: map[string]*Job{}}
-	e.discovery, err = sources.NewMetrics(cfg.Registry)
+	e.discovery, err = newDiscoveryMetrics(cfg.Registry)
 	if err != nil {
 		return nil, err
 	}
@@ -163,11 +162,11 @@ func (e *Engine) Health() error {
 }
 
 // SharingStatus returns the state of shared discovery.
-func (e *Engine) SharingStatus() hostshare.Status {
+func (e *Engine) SharingStatus() owner.SharingStatus {
 	if s := e.currentSession(); s != nil {
 		return s.pool.SharingStatus()
 	}
-	return hostshare.Status{}
+	return owner.SharingStatus{}
 }
 
 // Objects returns the status of every object, in the order of namespace and
@@ -217,7 +216,7 @@ type statusStore struct {
 type statusRecord struct {
 	status  ObjectStatus
 	scrapes []*config.ScrapeConfig
-	sources [][]*sources.Source // parallel to scrapes
+	sources [][]*targetSource // parallel to scrapes
 }
 
 // currentStatus returns the status, including any current error of the sources.

@@ -8,8 +8,6 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
-
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
 // An earlyFilter holds the keep and drop rules of a job that read only discovered labels, and can
@@ -64,7 +62,7 @@ func copiesObjectLabels(r *relabel.Config) bool {
 
 // applyToGroup evaluates the rules that read only the group's shared labels. It returns the
 // remaining per-target rules, or false if the group is dropped.
-func (f earlyFilter) applyToGroup(g *sources.Group) (earlyFilter, bool) {
+func (f earlyFilter) applyToGroup(g *targetGroup) (earlyFilter, bool) {
 	var rest earlyFilter
 	for _, r := range f {
 		switch {
@@ -83,7 +81,7 @@ func (f earlyFilter) dropsTarget(shared, own labels.Labels) bool {
 }
 
 // hasTargetLabel reports whether any target of g has its own value for one of the labels.
-func hasTargetLabel(g *sources.Group, names model.LabelNames) bool {
+func hasTargetLabel(g *targetGroup, names model.LabelNames) bool {
 	for _, own := range g.Targets {
 		for _, name := range names {
 			if own.Has(string(name)) {

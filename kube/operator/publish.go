@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
 // applyGroupChanges updates the tasks with the groups that have changed.
 func (s *session) applyGroupChanges() {
 	// Tasks share sources, and a source reports each change only once.
-	changed := map[*sources.Source][]string{}
+	changed := map[*targetSource][]string{}
 	for _, t := range s.tasks {
 		for _, src := range t.sources {
 			if _, ok := changed[src]; !ok {

@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -68,7 +67,7 @@ func newRelabeller(c *config.ScrapeConfig) *relabeller {
 
 // relabelGroup returns the targets of a group that the rules keep, and the error of the first
 // target that cannot be scraped.
-func (r *relabeller) relabelGroup(g *sources.Group) (out []Target, firstErr error) {
+func (r *relabeller) relabelGroup(g *targetGroup) (out []Target, firstErr error) {
 	targetFilter, kept := r.filter.applyToGroup(g)
 	if !kept {
 		return nil, nil

@@ -9,8 +9,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v2"
-
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
 // parseScrapeConfig reads a scrape configuration with defaults applied.
@@ -30,7 +28,7 @@ func TestRelabellingProducesFinalTargets(t *testing.T) {
 	f := func(rules string, shared, own labels.Labels, want string) {
 		t.Helper()
 		r := newRelabeller(parseScrapeConfig(t, "params: {a: [b]}, relabel_configs: ["+rules+"]"))
-		out, err := r.relabelGroup(&sources.Group{Shared: shared, Targets: []labels.Labels{own}})
+		out, err := r.relabelGroup(&targetGroup{Shared: shared, Targets: []labels.Labels{own}})
 		got := fmt.Sprint(err)
 		if len(out) > 0 {
 			got = ""
@@ -100,7 +98,7 @@ func TestEarlyFilterAgreesWithFullRelabelling(t *testing.T) {
 		c := parseScrapeConfig(t, "relabel_configs: ["+text+"]")
 		r := newRelabeller(c)
 		for range 5 {
-			g := &sources.Group{Shared: labels.FromStrings("__meta_a", pick("1", "2"), "c", pick("1", "c"))}
+			g := &targetGroup{Shared: labels.FromStrings("__meta_a", pick("1", "2"), "c", pick("1", "c"))}
 			for range 2 {
 				own := labels.FromStrings("__address__", "h")
 				if rnd.IntN(2) == 0 {

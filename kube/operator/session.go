@@ -17,7 +17,6 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/kube/operator/secretcache"
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -48,8 +47,8 @@ type session struct {
 	engine     *Engine
 	conf       Config
 	set        *watch.Set
-	pool       *sources.Pool
-	refCache   *secretcache.Book
+	pool       *sourcePool
+	refCache   *secretcache.Cache
 	translator *translate.Translator
 	leases     []*watch.Lease // of the objects, one for each namespace
 	wake       chan struct{}  // requests a reconciliation
@@ -104,7 +103,7 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 		}),
 	}
 
-	s.pool = sources.Open(set, e.discovery, cfg.Log, s.requestReconcile)
+	s.pool = openSourcePool(set, e.discovery, cfg.Log, s.requestReconcile)
 	if cfg.Sharing != nil {
 		s.pool.ShareDiscovery(cfg.API, cfg.Sharing)
 	}

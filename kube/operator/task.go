@@ -15,7 +15,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/keyindex"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
@@ -25,8 +24,8 @@ type task struct {
 	object      objectKey
 	scrape      *config.ScrapeConfig
 	rules       *relabeller
-	sources     []*sources.Source
-	filters     []func(group string) bool        // by source; see sources.Source.NewFilter
+	sources     []*targetSource
+	filters     []func(group string) bool        // by source; see sources.targetSource.NewFilter
 	found       []targetlist.Table[hashedTarget] // by source, in their order
 	targetErrs  map[string]error                 // by group: targets that cannot be scraped
 	stale       []Target                         // the previous task's targets, used until all sources have synced
@@ -45,7 +44,7 @@ type hashedTarget struct {
 
 // newTask returns the task of a scrape configuration, with the targets that its
 // sources have found already.
-func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *task {
+func newTask(object objectKey, c *config.ScrapeConfig, from []*targetSource) *task {
 	t := &task{
 		object:      object,
 		scrape:      c,
@@ -66,7 +65,7 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *
 }
 
 // updateGroup relabels one group of one source. g is nil if the group was removed.
-func (t *task) updateGroup(source int, name string, g *sources.Group) {
+func (t *task) updateGroup(source int, name string, g *targetGroup) {
 	if !t.filters[source](name) {
 		return
 	}

@@ -139,7 +139,7 @@ func (a *Alerts) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 // not been fetched yet.
 type secretResolver struct {
 	ctx     context.Context
-	cache   *secretcache.Book
+	cache   *secretcache.Cache
 	updated <-chan struct{} // signals an update of cache
 	used    map[translate.Ref]bool
 	pending error // set once a lookup has timed out

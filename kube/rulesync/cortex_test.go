@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 var cortex = flag.String("cortex", "", "`path` of the Cortex binary, for tests against a real ruler and Alertmanager")
@@ -27,7 +27,7 @@ func startCortex(t *testing.T) string {
 		t.Skip("runs in make long, or with -cortex PROGRAM")
 	}
 	dir := t.TempDir()
-	ports := []string{strconv.Itoa(testport.Reserve(t)), strconv.Itoa(testport.Reserve(t))}
+	ports := []string{strconv.Itoa(testnet.ReservePort(t)), strconv.Itoa(testnet.ReservePort(t))}
 	text := strings.NewReplacer("DIR", dir, "HTTP", ports[0], "GRPC", ports[1]).Replace(cortexConfig)
 	file := filepath.Join(dir, "cortex.yaml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

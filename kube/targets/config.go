@@ -8,15 +8,14 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube"
-	"github.com/divvy-collector/divvy/kube/targets/kubesd"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// Config configures Kubernetes discovery. Roles that read pods use the discoverers of this package,
+// PodConfig configures Kubernetes discovery. Roles that read pods use the discoverers of this package,
 // and the other roles use Prometheus' discoverers. All of them update Prometheus' metrics.
-type Config struct {
+type PodConfig struct {
 	*kubernetes.SDConfig
 	API kube.Config // the server of SDConfig
 
@@ -26,10 +25,10 @@ type Config struct {
 // Sharing makes a discoverer watch only the pods that its node scrapes or would inherit. Its
 // targets have the label owner.PodHostLabel.
 type Sharing struct {
-	Node *hostshare.Node // nil: there is no cluster, so the node needs all pods
+	Node *owner.HostWatcher // nil: there is no cluster, so the node needs all pods
 
 	// Report is called before the first batch, and then every few seconds.
-	Report func(hostshare.Status)
+	Report func(owner.SharingStatus)
 }
 
 // listsPerSecond is the rate limit of a shared discoverer, which lists each host separately.
@@ -59,16 +58,16 @@ func (r capturingRegisterer) Register(c prometheus.Collector) error {
 }
 
 // NewDiscovererMetrics implements sd.Config. The metrics must be registered before NewDiscoverer.
-func (c Config) NewDiscovererMetrics(reg prometheus.Registerer, refresh sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
+func (c PodConfig) NewDiscovererMetrics(reg prometheus.Registerer, refresh sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	m := &metrics{}
 	m.DiscovererMetrics = c.SDConfig.NewDiscovererMetrics(capturingRegisterer{reg, m}, refresh)
 	return m
 }
 
 // NewDiscoverer implements sd.Config.
-func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, error) {
+func (c PodConfig) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, error) {
 	m := options.Metrics.(*metrics)
-	if c.Role != kubernetes.RolePod && !kubesd.HasEndpoints(c.Role) {
+	if c.Role != kubernetes.RolePod && !HasEndpoints(c.Role) {
 		options.Metrics = m.DiscovererMetrics
 		return c.SDConfig.NewDiscoverer(options)
 	}
@@ -77,7 +76,7 @@ func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, erro
 	if err != nil {
 		return nil, err
 	}
-	if kubesd.HasEndpoints(c.Role) {
+	if HasEndpoints(c.Role) {
 		return c.openEndpoints(api, options.Logger, m)
 	}
 	return c.Open(api, m.events, m.failures)
@@ -85,7 +84,7 @@ func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, erro
 
 // Open returns the discoverer of the role pod for a server other than API, with the counters of
 // events, by role and event, and of failures.
-func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures prometheus.Counter) (sd.Discoverer, error) {
+func (c PodConfig) Open(api *rest.Config, events *prometheus.CounterVec, failures prometheus.Counter) (sd.Discoverer, error) {
 	if c.Sharing != nil {
 		api = rest.CopyConfig(api)
 		api.QPS = listsPerSecond
@@ -96,7 +95,7 @@ func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures p
 		return nil, err
 	}
 
-	namespaces, err := kubesd.ListNamespaces(c.SDConfig)
+	namespaces, err := ListNamespaces(c.SDConfig)
 	if err != nil {
 		return nil, err
 	}
@@ -109,11 +108,11 @@ func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures p
 		attached: map[watch.Key]*attachment{},
 	}
 	for _, namespace := range namespaces {
-		d.pods = append(d.pods, kubesd.NewScope(c.SDConfig, namespace).BuildKey(kubernetes.RolePod))
+		d.pods = append(d.pods, NewScope(c.SDConfig, namespace).BuildKey(kubernetes.RolePod))
 	}
 
 	if c.AttachMetadata.Node {
-		d.attached[kubesd.NewScope(c.SDConfig, "").BuildKey(kubernetes.RoleNode)] = attachNodes()
+		d.attached[NewScope(c.SDConfig, "").BuildKey(kubernetes.RoleNode)] = attachNodes()
 	}
 	if c.AttachMetadata.Namespace {
 		d.attached[watch.Key{Resource: "namespaces"}] = attachNamespaces()
@@ -122,8 +121,8 @@ func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures p
 }
 
 // openEndpoints returns the discoverer of the role endpoints or endpointslice.
-func (c Config) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics) (sd.Discoverer, error) {
-	namespaces, err := kubesd.ListNamespaces(c.SDConfig)
+func (c PodConfig) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics) (sd.Discoverer, error) {
+	namespaces, err := ListNamespaces(c.SDConfig)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +135,7 @@ func (c Config) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics) (s
 
 	d := &endpointsDiscoverer{watches: watches, log: log, events: m.events}
 	for _, namespace := range namespaces {
-		d.scopes = append(d.scopes, kubesd.NewScope(c.SDConfig, namespace))
+		d.scopes = append(d.scopes, NewScope(c.SDConfig, namespace))
 	}
 	return d, nil
 }

@@ -112,7 +112,7 @@ func TestTargetsMatchPrometheus(t *testing.T) {
 				AttachMetadata:     kubernetes.AttachMetadataConfig{Node: seed&1 != 0, Namespace: seed&2 != 0},
 				NamespaceDiscovery: kubernetes.NamespaceDiscovery{Names: []string{"s0", "s1"}[:seed&4/2]},
 			}
-			ours := startDiscoverer(t, Config{SDConfig: &c, API: kube.Config{Server: server.String()}})
+			ours := startDiscoverer(t, PodConfig{SDConfig: &c, API: kube.Config{Server: server.String()}})
 			pick := func(prefix string, n int) string { return fmt.Sprint(prefix, random.IntN(n)) }
 			for step := range 300 {
 				if step == 100 { // the watches receive the later changes one by one

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/kube/targets/kubesd"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
@@ -17,7 +16,7 @@ import (
 // An endpointsDiscoverer discovers the roles endpoints and endpointslice, once.
 type endpointsDiscoverer struct {
 	watches *watch.Set
-	scopes  []kubesd.Scope // one for each namespace
+	scopes  []Scope // one for each namespace
 	log     *slog.Logger
 	events  *prometheus.CounterVec
 }
@@ -65,15 +64,15 @@ func (d *endpointsDiscoverer) RunPacked(ctx context.Context, out chan<- []target
 	}
 }
 
-func (d *endpointsDiscoverer) runScope(ctx context.Context, scope kubesd.Scope, out chan<- scopeUpdate) {
+func (d *endpointsDiscoverer) runScope(ctx context.Context, scope Scope, out chan<- scopeUpdate) {
 	leases := scope.LeaseWatches(d.watches)
 	batches := make(chan []*targetgroup.Group)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { scope.NewDiscoverer(leases, d.log, d.events).Run(ctx, batches) })
 
-	progress := kubesd.NewProgress(leases)
-	check := time.NewTicker(kubesd.ProgressInterval)
+	progress := NewProgress(leases)
+	check := time.NewTicker(ProgressInterval)
 	defer check.Stop()
 	for {
 		select {
@@ -85,7 +84,7 @@ func (d *endpointsDiscoverer) runScope(ctx context.Context, scope kubesd.Scope, 
 			}
 			send(ctx, out, scopeUpdate{groups: targetlist.PackGroups(batch)})
 		case <-check.C:
-			if progress.IsComplete() || kubesd.IsDenied(leases) {
+			if progress.IsComplete() || IsDenied(leases) {
 				check.Stop()
 				progress = nil
 				send(ctx, out, scopeUpdate{isSettled: true})

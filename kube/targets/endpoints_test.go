@@ -62,7 +62,7 @@ func TestEndpointsMatchPrometheus(t *testing.T) {
 			pick := func(prefix string, n int) string { return fmt.Sprint(prefix, random.IntN(n)) }
 			for step := range 300 {
 				if step == 100 {
-					ours = startDiscoverer(t, Config{SDConfig: &c, API: kube.Config{Server: server.String()}})
+					ours = startDiscoverer(t, PodConfig{SDConfig: &c, API: kube.Config{Server: server.String()}})
 					await(t, func() bool { return len(ours()) > 0 })
 				}
 				switch random.IntN(12) {
@@ -100,7 +100,7 @@ func TestFirstBatchOfEndpointsIsComplete(t *testing.T) {
 		for i := range services {
 			setEndpoints(api, random, fmt.Sprint("s", i%2), fmt.Sprint("v", i))
 		}
-		d := newDiscoverer(t, Config{API: kube.Config{Server: api.Config().Host}, SDConfig: &kubernetes.SDConfig{
+		d := newDiscoverer(t, PodConfig{API: kube.Config{Server: api.Config().Host}, SDConfig: &kubernetes.SDConfig{
 			Role: kubernetes.RoleEndpointSlice, NamespaceDiscovery: kubernetes.NamespaceDiscovery{Names: []string{"s0", "s1"}},
 		}})
 		var wg sync.WaitGroup

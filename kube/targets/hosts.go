@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/fields"
 
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -33,11 +33,11 @@ const deletedHostTTL = 10 * time.Minute
 
 // A hostChooser chooses the hosts whose pods a shared discoverer watches.
 type hostChooser struct {
-	node     *hostshare.Node
+	node     *owner.HostWatcher
 	nodes    *activeWatch // of hostsKey
 	names    map[string]bool
 	deleted  map[string]time.Time // when each host was removed from names
-	selector hostshare.Selector
+	selector owner.HostSelector
 }
 
 // applyChange applies a change of the Kubernetes nodes, and reports whether their names may have changed.
@@ -81,7 +81,7 @@ func (h *hostChooser) chooseHosts(now time.Time, watched map[string]bool) (hosts
 		names[host] = true
 	}
 
-	selection := h.selector.Select(now, hostshare.Input{
+	selection := h.selector.Select(now, owner.HostInput{
 		Self:   h.node.Name,
 		View:   view,
 		Hosts:  maps.Keys(names),

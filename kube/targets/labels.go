@@ -14,9 +14,9 @@ import (
 // metaPrefix is the prefix of all Kubernetes meta labels.
 const metaPrefix = model.MetaLabelPrefix + "kubernetes_"
 
-// Build returns the targets of a pod's containers, followed by the targets of its init containers.
+// BuildPod returns the targets of a pod's containers, followed by the targets of its init containers.
 // A pod without an IP address has none.
-func Build(pod *corev1.Pod) []model.LabelSet {
+func BuildPod(pod *corev1.Pod) []model.LabelSet {
 	targets := listPorts(pod)
 	shared := podLabels(pod)
 	for i, own := range targets {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
@@ -180,7 +180,7 @@ func (s *session) reportStatus() {
 
 // buildStatus returns the sharing status. A denial of some watches does not make the node unfit,
 // because its peers have the same permissions.
-func (s *session) buildStatus() (status hostshare.Status) {
+func (s *session) buildStatus() (status owner.SharingStatus) {
 	all := slices.AppendSeq(slices.Clone(s.metadata), maps.Values(s.podWatches))
 	if s.hosts != nil {
 		all = append(all, s.hosts.nodes)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/testkit/kubefake"
@@ -26,13 +25,13 @@ type sharingCluster struct {
 	api    *kubefake.Server
 	view   *cell.Cell[owner.View]
 	lists  map[string]func() []string
-	status map[string]*cell.Cell[hostshare.Status]
+	status map[string]*cell.Cell[owner.SharingStatus]
 }
 
 func newSharingCluster(t *testing.T) *sharingCluster {
 	t.Parallel()
 	c := &sharingCluster{api: kubefake.Start(t), view: cell.New(owner.View{}), lists: map[string]func() []string{}}
-	c.status = map[string]*cell.Cell[hostshare.Status]{}
+	c.status = map[string]*cell.Cell[owner.SharingStatus]{}
 	for i := range sharedHosts {
 		c.api.Set("nodes", &corev1.Node{Name: fmt.Sprint("h", i)})
 		c.setPod(fmt.Sprint("p", i), i)
@@ -63,12 +62,12 @@ func (c *sharingCluster) setNodes(t *testing.T, shares bool, names ...string) {
 		if c.lists[name] != nil {
 			continue
 		}
-		node := &hostshare.Node{
+		node := &owner.HostWatcher{
 			Name: name, View: c.view,
 			Preview: func() (owner.View, bool) { return c.view.Load(), true }, Linger: func() time.Duration { return 0 },
 		}
-		c.status[name] = cell.New(hostshare.Status{})
-		c.lists[name] = startDiscoverer(t, Config{
+		c.status[name] = cell.New(owner.SharingStatus{})
+		c.lists[name] = startDiscoverer(t, PodConfig{
 			SDConfig: &kubernetes.SDConfig{Role: kubernetes.RolePod}, API: kube.Config{Server: c.api.Config().Host},
 			Sharing: &Sharing{Node: node, Report: c.status[name].Set},
 		})

@@ -1,4 +1,5 @@
-// Package topology finds the zones of the Kubernetes nodes, and the host and zone of this node.
+// Package topology finds the zones of the Kubernetes nodes, the host and zone of this node, and the
+// pods of a Service.
 //
 // It watches only the metadata of the nodes, on one API server. A target that names just its host
 // gets its zone from the result.

@@ -3,7 +3,7 @@ package docker
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // metrics holds Alloy's metrics and a counter of truncated lines.
@@ -17,11 +17,11 @@ func (s *Source) Losses() map[string]prometheus.Collector {
 // newMetrics creates the metrics and registers them, unless registry is nil.
 func newMetrics(registry prometheus.Registerer) metrics {
 	return metrics{
-		entries: ownmetrics.NewCounter(registry, "loki_source_docker_target_entries_total",
+		entries: accounting.NewCounter(registry, "loki_source_docker_target_entries_total",
 			"Total number of successful entries sent to the Docker target."),
-		parseErrors: ownmetrics.NewCounter(registry, "loki_source_docker_target_parsing_errors_total",
+		parseErrors: accounting.NewCounter(registry, "loki_source_docker_target_parsing_errors_total",
 			"Total number of parsing errors while receiving Docker messages."),
-		truncated: ownmetrics.NewCounter(registry, "divvy_source_docker_cut_lines_total",
+		truncated: accounting.NewCounter(registry, "divvy_source_docker_cut_lines_total",
 			"Lines that were longer than 1 MiB, of which only the beginning was sent."),
 	}
 }

@@ -337,8 +337,8 @@ func (s *Source) Statuses() []Status {
 	return out
 }
 
-// Trouble returns why no log can be read, or "" if the source is healthy.
-func (s *Source) Trouble() string {
+// Fault returns why no log can be read, or "" if the source is healthy.
+func (s *Source) Fault() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.problem

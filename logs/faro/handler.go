@@ -24,17 +24,16 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/listener/httpbody"
+	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/logs/faro/sourcemaps"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
+	"github.com/divvy-collector/divvy/logs/logsource"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/otlpjson"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
 )
 
 // Config holds the dependencies of a Handler. Only Source is required.
 type Config struct {
-	Source   *logbatch.Source
+	Source   *logsource.Source
 	Memory   *memory.Account
 	Ledger   *accounting.Ledger
 	Registry prometheus.Registerer
@@ -49,7 +48,7 @@ type Settings struct {
 	MaxBodyBytes    int64
 	IncludeMetadata bool // traces carry the headers of their request
 	RateLimit       RateLimit
-	SourceMaps      *sourcemaps.Store
+	SourceMaps      *SourceMaps
 	ConsumeTraces   func(context.Context, ptrace.Traces) error // nil: traces are ignored
 }
 
@@ -125,7 +124,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err := h.acceptRequest(r, s); err != nil {
-		httpbody.Reject(w, err)
+		listener.RejectRequest(w, err)
 		return
 	}
 	w.WriteHeader(http.StatusAccepted)
@@ -167,7 +166,7 @@ const maxRepeatedBytes = 32 << 20
 
 // readPayload checks the key first, so that unauthenticated clients cannot use up the rate limit.
 func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation) (*payload, error) {
-	err := httpbody.CheckKey(r, "X-API-Key", s.APIKey)
+	err := listener.CheckKey(r, "X-API-Key", s.APIKey)
 	if err == nil && !s.RateLimit.PerApp {
 		err = s.limiter.admitRequest("")
 	}
@@ -175,18 +174,18 @@ func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation
 		return nil, err
 	}
 
-	body, err := httpbody.Read(r, s.MaxBodyBytes, reserved)
+	body, err := listener.ReadBody(r, s.MaxBodyBytes, reserved)
 	if err != nil {
 		return nil, err
 	}
 	var p payload
-	if err := httpbody.DecodeJSON(body, &p, reserved); err != nil {
+	if err := listener.DecodeJSON(body, &p, reserved); err != nil {
 		return nil, err
 	}
 
 	items := len(p.Logs.valid) + len(p.Exceptions.valid) + len(p.Measurements.valid) + len(p.Events.valid)
 	if items*len(p.Meta.buildLine().encodeLogfmt()) > maxRepeatedBytes {
-		return nil, httpbody.Errorf(http.StatusRequestEntityTooLarge,
+		return nil, listener.RequestErrorf(http.StatusRequestEntityTooLarge,
 			"the lines would have more than %d MiB; send smaller batches", maxRepeatedBytes>>20)
 	}
 
@@ -213,7 +212,7 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 		return nil
 	}
 
-	ctx := retrying.WithSender(r.Context())
+	ctx := telemetry.WithSender(r.Context())
 	if s.IncludeMetadata {
 		ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(r.Header)})
 	}
@@ -226,11 +225,11 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 	if consumererror.IsPermanent(err) {
 		return nil
 	}
-	return httpbody.Errorf(http.StatusServiceUnavailable, "forward spans: %w", err)
+	return listener.RequestErrorf(http.StatusServiceUnavailable, "forward spans: %w", err)
 }
 
 func (h *Handler) forwardLines(ctx context.Context, s *handlerState, p *payload) error {
-	var stacks [][]sourcemaps.Frame
+	var stacks [][]Frame
 	for _, e := range p.Exceptions.valid {
 		stacks = append(stacks, e.Stacktrace.Frames)
 	}
@@ -245,7 +244,7 @@ func (h *Handler) forwardLines(ctx context.Context, s *handlerState, p *payload)
 
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
-	return h.cfg.Source.Collect(ctx, func(b *logbatch.Batch) error {
+	return h.cfg.Source.Collect(ctx, func(b *logsource.Batch) error {
 		for _, i := range p.listItems() {
 			l := append(i.buildLine(), sender...)
 			b.SelectStream(l.listLabels(s.Labels)...)

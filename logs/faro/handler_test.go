@@ -17,7 +17,6 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/logs/faro/sourcemaps"
 	"github.com/divvy-collector/divvy/logs/logsource/sourcetest"
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
@@ -34,7 +33,7 @@ const example = `{
 func newTestHandler(s Settings) (*Handler, *sourcetest.Sink) {
 	source, sink := sourcetest.NewSource(nil)
 	h := NewHandler(Config{Source: source, Ledger: accounting.NewLedger()})
-	s.MaxBodyBytes, s.SourceMaps = 1<<20, sourcemaps.NewStore(sourcemaps.Config{Metrics: sourcemaps.NewMetrics(nil)})
+	s.MaxBodyBytes, s.SourceMaps = 1<<20, NewSourceMaps(SourceMapConfig{Metrics: NewSourceMapMetrics(nil)})
 	h.Update(s)
 	return h, sink
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/divvy-collector/divvy/base/cache"
-	"github.com/divvy-collector/divvy/base/listener/httpbody"
+	"github.com/divvy-collector/divvy/base/listener"
 )
 
 // A RateLimit is a token bucket for requests. The zero value allows all.
@@ -52,7 +52,7 @@ func (l *limiter) admitRequest(key string) error {
 	}
 
 	if !bucket.Allow() {
-		return httpbody.Errorf(http.StatusTooManyRequests,
+		return listener.RequestErrorf(http.StatusTooManyRequests,
 			"more than %g requests per second; send fewer, or raise the rate in rate_limiting", l.PerSecond)
 	}
 	return nil

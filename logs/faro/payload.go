@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
-
-	"github.com/divvy-collector/divvy/logs/faro/sourcemaps"
 )
 
 // A payload is the body of a request.
@@ -83,7 +81,7 @@ type logItem struct {
 type exception struct {
 	commonFields
 	Type, Value lenientString
-	Stacktrace  struct{ Frames []sourcemaps.Frame }
+	Stacktrace  struct{ Frames []Frame }
 }
 
 type measurement struct {

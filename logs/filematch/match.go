@@ -1,4 +1,4 @@
-// Package filematch finds files by patterns.
+// Package filematch finds files by patterns, and notices changes in their directories.
 //
 //	targets with a pattern in __path__ ─► Expand ─► a target for each file
 //	                                        ▲
@@ -29,7 +29,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -254,7 +253,7 @@ type Finder struct {
 
 	mu      sync.Mutex
 	config  Config
-	watcher *notice.Watcher // nil outside Run
+	watcher *Watcher // nil outside Run
 	last    Found
 }
 
@@ -295,7 +294,7 @@ func (f *Finder) storeResult(found Found) {
 
 // Run finds files until ctx is done. If ctx is that of a component, unreadable paths appear in its status.
 func (f *Finder) Run(ctx context.Context) {
-	watcher, _ := notice.Open() // without notifications, periodic scans remain
+	watcher, _ := NewWatcher() // without notifications, periodic scans remain
 	defer watcher.Close()
 
 	f.mu.Lock()
@@ -308,7 +307,7 @@ func (f *Finder) Run(ctx context.Context) {
 	}()
 	defer context.AfterFunc(ctx, watcher.Wake)()
 
-	watched := watchSet{watcher: watcher, ids: map[string]notice.Dir{}}
+	watched := watchSet{watcher: watcher, ids: map[string]WatchedDir{}}
 	var last []telemetry.Target
 	files := scanner{search: f.search}
 	conditions := accounting.FromContext(ctx).Conditions()
@@ -367,8 +366,8 @@ func (s *scanner) scan(c Config, now time.Time) {
 
 // A watchSet holds the directories that are watched for new names.
 type watchSet struct {
-	watcher *notice.Watcher
-	ids     map[string]notice.Dir
+	watcher *Watcher
+	ids     map[string]WatchedDir
 }
 
 // setDirs watches these directories and no others. It reports whether there are new ones.
@@ -394,8 +393,8 @@ func (w *watchSet) setDirs(dirs []string) (isNew bool) {
 
 // waitForChange waits until a name appears or disappears, or until the deadline.
 func (w *watchSet) waitForChange(until time.Time) {
-	w.watcher.Wait(until, func(e notice.Event) {
-		if e.Kind != notice.Gone {
+	w.watcher.Wait(until, func(e Event) {
+		if e.Kind != Gone {
 			return
 		}
 		for dir, id := range w.ids {

@@ -11,7 +11,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 	"github.com/prometheus/common/model"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -53,11 +53,11 @@ func (l *searchLog) recordError(path string, err error) {
 func (c Config) listLastingFaults(previous, current Found) []condition.Condition {
 	switch {
 	case len(current.Targets) > 0:
-		return lasting.Convert(lasting.Intersect(previous.Unreadable, current.Unreadable))
+		return accounting.ConvertFaults(accounting.IntersectFaults(previous.Unreadable, current.Unreadable))
 	case c.CallerReportsDenial && len(current.Denied) > 0:
 		return nil
 	}
-	return lasting.Convert(current.Unreadable)
+	return accounting.ConvertFaults(current.Unreadable)
 }
 
 // describeUnmatched returns the source for a target whose pattern matches no file.

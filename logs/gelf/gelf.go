@@ -32,7 +32,6 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -64,7 +63,7 @@ type Route struct {
 type Listener struct {
 	cfg       Config
 	route     atomic.Pointer[Route]
-	clock     arrival.Clock
+	clock     logsource.ArrivalClock
 	forwarder *logsource.Forwarder
 
 	mu      sync.Mutex
@@ -205,7 +204,7 @@ func (l *Listener) forwardMessages(ctx context.Context, queue <-chan []byte) {
 type batchBuilder struct {
 	listener *Listener
 	route    *Route
-	table    arrival.Table
+	table    logsource.StreamTable
 	list     []logs.Entry
 	bytes    int // of the lines in list
 }
@@ -214,7 +213,7 @@ type batchBuilder struct {
 func (in *batchBuilder) startBatch() {
 	if route := in.listener.route.Load(); route != in.route {
 		in.route = route
-		in.table = arrival.Table{}
+		in.table = logsource.StreamTable{}
 	}
 }
 
@@ -232,8 +231,8 @@ func (in *batchBuilder) addMessage(b []byte) {
 		return
 	}
 
-	stream := in.table.Find([]byte(strings.Join(m.headers[:], "\x00")), func() arrival.Found {
-		return arrival.Found{Stream: in.buildStream(m)}
+	stream := in.table.Find([]byte(strings.Join(m.headers[:], "\x00")), func() logsource.FoundStream {
+		return logsource.FoundStream{Stream: in.buildStream(m)}
 	}).Stream
 	if stream == nil {
 		metrics.dropped.Inc()
@@ -255,7 +254,7 @@ func (in *batchBuilder) buildStream(m message) *logs.Stream {
 		b.Set(headerLabels[i], telemetry.Text(value))
 	}
 
-	after, keep := arrival.Labels(in.route.Rules, b.Labels())
+	after, keep := logsource.RelabelStream(in.route.Rules, b.Labels())
 	if !keep {
 		return nil
 	}

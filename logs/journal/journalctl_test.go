@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -70,7 +70,7 @@ func parseExport(t testing.TB, text []byte) []record {
 
 func readWithJournalctl(t testing.TB, files ...string) []record {
 	t.Helper()
-	integration.Require(t, journalctl)
+	testenv.RequireIntegration(t, journalctl)
 	if _, err := exec.LookPath(journalctl); err != nil {
 		t.Skipf("there is no %s", journalctl)
 	}
@@ -94,7 +94,7 @@ func needWriter(t testing.TB) {
 	if testing.Short() {
 		t.Skip("it takes long")
 	}
-	integration.Require(t, writer)
+	testenv.RequireIntegration(t, writer)
 	if _, err := os.Stat(writer); err != nil {
 		t.Skipf("there is no %s: install systemd-journal-remote", writer)
 	}

@@ -3,7 +3,7 @@ package journal
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // metrics have the names that existing dashboards use.
@@ -37,7 +37,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		m.errors.WithLabelValues(reason) // so that the first one is an increase
 	}
 
-	ownmetrics.Register(registry, m.lines, m.errors)
+	accounting.RegisterMetrics(registry, m.lines, m.errors)
 	return m
 }
 

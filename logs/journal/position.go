@@ -7,7 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs/positions"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // A position records how far a journal has been read.
@@ -114,7 +114,7 @@ func (f *positionFile) close() { _ = f.log.Close() } // all writes have been che
 // importPosition returns the cursor that Alloy has saved for a component, or Promtail for a job.
 func importPosition(name, key string) (p position, err error) {
 	err = positions.Import(vfs.OS(), name, func(path, value string) error {
-		if path != "cursor-"+alloyid.Translate(key) || value == "" {
+		if path != "cursor-"+telemetry.ToAlloyID(key) || value == "" {
 			return nil
 		}
 

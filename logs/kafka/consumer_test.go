@@ -25,7 +25,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/logs/logsource/sourcetest"
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func waitUntil(t *testing.T, description string, ok func() bool) {
@@ -160,7 +160,7 @@ func TestFaultsOfTheBrokerAreReported(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.StartBroker(t)
 	startMember(t, b, nil).awaitProblem(t, "topic logs: UNKNOWN_TOPIC")
-	startMember(t, &kafkatest.Broker{Address: testport.ReserveAddr(t)}, nil).awaitProblem(t, "connection refused")
+	startMember(t, &kafkatest.Broker{Address: testnet.ReserveAddr(t)}, nil).awaitProblem(t, "connection refused")
 }
 
 func TestDecompressionRespectsTheMemoryBudget(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/base/listener/httpbody"
+	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
+	"github.com/divvy-collector/divvy/logs/logsource"
 )
 
 // EventHubs decodes the resource logs of Azure Monitor, of which a record has several.
@@ -22,14 +22,14 @@ type EventHubs struct {
 }
 
 // Decode is a LineDecoder.
-func (e EventHubs) Decode(b *logbatch.Batch, r *kgo.Record, meta []string) error {
+func (e EventHubs) Decode(b *logsource.Batch, r *kgo.Record, meta []string) error {
 	reserved := e.Memory.ReserveForRequest()
 	defer reserved.Release()
 
 	var message struct{ Records []json.RawMessage }
-	err := httpbody.DecodeJSON(r.Value, &message, &reserved)
+	err := listener.DecodeJSON(r.Value, &message, &reserved)
 	if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax { // Azure Functions writes single quotes
-		err = httpbody.DecodeJSON(bytes.ReplaceAll(r.Value, []byte("'"), []byte(`"`)), &message, &reserved)
+		err = listener.DecodeJSON(bytes.ReplaceAll(r.Value, []byte("'"), []byte(`"`)), &message, &reserved)
 	}
 	if memory.IsExhausted(err) {
 		return err
@@ -60,7 +60,7 @@ func (e EventHubs) Decode(b *logbatch.Batch, r *kgo.Record, meta []string) error
 }
 
 // addCustom adds a part of a record that is not a resource log.
-func (e EventHubs) addCustom(b *logbatch.Batch, r *kgo.Record, text []byte, meta []string) {
+func (e EventHubs) addCustom(b *logsource.Batch, r *kgo.Record, text []byte, meta []string) {
 	if e.RejectsCustom {
 		b.Reject(fmt.Errorf("offset %d in partition %d of %s is not a resource log, and disallow_custom_messages is set", r.Offset, r.Partition, r.Topic))
 		return

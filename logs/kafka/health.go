@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/divvy-collector/divvy/base/backoff"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // A healthCheck reports the faults that the client retries silently.
 type healthCheck struct {
 	report       func(error)
-	lastError    atomictime.Time
+	lastError    syncs.AtomicTime
 	failingSince sync.Map // time.Time by broker ID, while no connection to it succeeds
 }
 

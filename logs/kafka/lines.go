@@ -7,17 +7,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
+	"github.com/divvy-collector/divvy/logs/logsource"
 )
 
 // A LineDecoder adds the lines of a record to a batch. meta holds the names and values of the
 // record's labels.
-type LineDecoder func(b *logbatch.Batch, r *kgo.Record, meta []string) error
+type LineDecoder func(b *logsource.Batch, r *kgo.Record, meta []string) error
 
 // NewLineHandler returns a Handler that forwards the records of a group as log lines.
-func NewLineHandler(source *logbatch.Source, group string, decode LineDecoder) Handler {
+func NewLineHandler(source *logsource.Source, group string, decode LineDecoder) Handler {
 	return func(ctx context.Context, p *Partition, records []*kgo.Record) (int, error) {
-		err := source.Collect(ctx, func(b *logbatch.Batch) error {
+		err := source.Collect(ctx, func(b *logsource.Batch) error {
 			for _, r := range records {
 				b.Origin = &p.Origin
 				b.Position = r.Offset
@@ -46,7 +46,7 @@ func listMetaLabels(group string, p *Partition, r *kgo.Record) []string {
 }
 
 // DecodeLine is the LineDecoder for which each record is one line.
-func DecodeLine(b *logbatch.Batch, r *kgo.Record, meta []string) error {
+func DecodeLine(b *logsource.Batch, r *kgo.Record, meta []string) error {
 	b.SelectStream(meta...)
 	b.Add(r.Value, r.Timestamp)
 	return nil

@@ -8,13 +8,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 func TestUnreadablePreviousLogDoesNotBlockRunningContainer(t *testing.T) {
 	f := func(body string, within time.Duration) {
 		t.Helper()
-		runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+		runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 			c := restartedContainer(api)
 			c.FailPrevious(body)
 			s.updateTargets(t, set, targetOf(c))
@@ -32,7 +32,7 @@ func TestUnreadablePreviousLogDoesNotBlockRunningContainer(t *testing.T) {
 }
 
 func TestPreviousLogSurvivesBriefKubeletError(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := restartedContainer(api)
 		c.FailPrevious("too many open files")
 		s.updateTargets(t, set, targetOf(c))
@@ -44,7 +44,7 @@ func TestPreviousLogSurvivesBriefKubeletError(t *testing.T) {
 }
 
 // restartedContainer adds a container with two instances, each of which has written a line.
-func restartedContainer(api *kubeletfake.Server) *kubeletfake.Container {
+func restartedContainer(api *kubefake.Kubelet) *kubefake.Container {
 	c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 	c.Start()
 	c.Write("first")
@@ -58,7 +58,7 @@ func restartedContainer(api *kubeletfake.Server) *kubeletfake.Container {
 func TestStaticPodIsReadUnderEitherUID(t *testing.T) {
 	f := func(uid string, want ...string) {
 		t.Helper()
-		runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+		runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 			c := api.Add("kube-system", "etcd-n1", corev1.RestartPolicyAlways, "etcd")[0]
 			c.Annotate(map[string]string{corev1.MirrorPodAnnotationKey: "0123abcd"})
 			c.Start()
@@ -75,7 +75,7 @@ func TestStaticPodIsReadUnderEitherUID(t *testing.T) {
 
 // After a change of its manifest, a static pod runs before its mirror pod is replaced.
 func TestStaticPodIsReadWhenItsMirrorAppears(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		const uid = "0123456789abcdef0123456789abcdef"
 		c := api.Add("kube-system", "etcd-n1", corev1.RestartPolicyAlways, "etcd")[0]
 		c.Start()

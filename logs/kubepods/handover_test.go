@@ -24,7 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 const (
@@ -35,9 +35,9 @@ const (
 // A fleet is a set of sources that share the logs of some containers. The test sets their Views.
 type fleet struct {
 	t          *testing.T
-	api        *kubeletfake.Server
+	api        *kubefake.Kubelet
 	sink       *recordingSink
-	containers []*kubeletfake.Container
+	containers []*kubefake.Container
 	written    []int // lines, by container
 	targets    []telemetry.Target
 	job        string // label of the targets of new nodes
@@ -66,7 +66,7 @@ type node struct {
 func runFleet(t *testing.T, n int, scenario, verify func(f *fleet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, api: kubeletfake.New(), sink: &recordingSink{}, written: make([]int, n), members: map[string]owner.Member{}, nodes: map[string]*node{}}
+		f := &fleet{t: t, api: kubefake.NewKubelet(), sink: &recordingSink{}, written: make([]int, n), members: map[string]owner.Member{}, nodes: map[string]*node{}}
 		for i := range n {
 			c := f.api.Add("shop", fmt.Sprintf("web-%d", i), corev1.RestartPolicyAlways, "app")[0]
 			c.Start()

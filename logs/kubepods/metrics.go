@@ -3,7 +3,7 @@ package kubepods
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // metrics counts lines and possible losses.
@@ -12,14 +12,14 @@ type metrics struct{ lines, truncated, jumps, lost prometheus.Counter }
 // newMetrics creates the metrics and registers them, unless registry is nil.
 func newMetrics(registry prometheus.Registerer) metrics {
 	return metrics{
-		lines: ownmetrics.NewCounter(registry, "divvy_source_kubernetes_lines_total",
+		lines: accounting.NewCounter(registry, "divvy_source_kubernetes_lines_total",
 			"Lines read from the logs of containers."),
-		truncated: ownmetrics.NewCounter(registry, "divvy_source_kubernetes_cut_lines_total",
+		truncated: accounting.NewCounter(registry, "divvy_source_kubernetes_cut_lines_total",
 			"Lines that were longer than 1 MiB, of which only the beginning was sent."),
-		jumps: ownmetrics.NewCounter(registry, "divvy_source_kubernetes_jumps_total",
+		jumps: accounting.NewCounter(registry, "divvy_source_kubernetes_jumps_total",
 			"Number of times that a log was rotated while no node was following it. "+
 				"Lines may be missing before the new file."),
-		lost: ownmetrics.NewCounter(registry, "divvy_source_kubernetes_lost_instances_total",
+		lost: accounting.NewCounter(registry, "divvy_source_kubernetes_lost_instances_total",
 			"Instances of containers whose log was removed before it was read to its end."),
 	}
 }

@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/divvy-collector/divvy/base/vfs"
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 func writeFile(t *testing.T, disk vfs.FS, name, text string) {
@@ -30,7 +30,7 @@ func writeFile(t *testing.T, disk vfs.FS, name, text string) {
 }
 
 // formatAlloyPosition returns the position that Alloy saves after sending a line of a container.
-func formatAlloyPosition(c *kubeletfake.Container, labels string, line time.Time) string {
+func formatAlloyPosition(c *kubefake.Container, labels string, line time.Time) string {
 	p := c.Pod()
 	return fmt.Sprintf("  ? path: cursor-%s/%s:%s:%s\n    labels: '%s'\n  : \"%d\"\n", p.Namespace, p.Name, c.Name(), p.UID, labels, line.UnixMicro())
 }
@@ -38,23 +38,23 @@ func formatAlloyPosition(c *kubeletfake.Container, labels string, line time.Time
 // After a migration, each line that Alloy has not sent arrives once, even if timestamps are out of
 // order, the container has restarted, or the file was rotated.
 func TestAlloyPositionsAreImported(t *testing.T) {
-	var list []*kubeletfake.Container
-	f := func(scenario func(c *kubeletfake.Container, put func(late time.Duration, text string) time.Time) time.Time, want ...string) {
+	var list []*kubefake.Container
+	f := func(scenario func(c *kubefake.Container, put func(late time.Duration, text string) time.Time) time.Time, want ...string) {
 		t.Helper()
-		runSourceWithSetup(t, func(api *kubeletfake.Server, disk vfs.FS) {
+		runSourceWithSetup(t, func(api *kubefake.Kubelet, disk vfs.FS) {
 			c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 			c.Start()
 			time.Sleep(time.Hour)
 			last := scenario(c, func(late time.Duration, text string) time.Time {
 				time.Sleep(123456789 * time.Nanosecond)
 				at := time.Now().Add(-late)
-				c.Put(kubeletfake.Record{At: at, Text: text})
+				c.Put(kubefake.LogRecord{At: at, Text: text})
 				return at
 			})
 			time.Sleep(time.Minute)
 			writeFile(t, disk, "positions.yml", "positions:\n"+formatAlloyPosition(c, `{old="1"}`, last.Add(-time.Minute))+formatAlloyPosition(c, `{a="b"}`, last))
-			list = []*kubeletfake.Container{c}
-		}, func(_ *kubeletfake.Server, s *Source, set Settings, b *recordingSink) {
+			list = []*kubefake.Container{c}
+		}, func(_ *kubefake.Kubelet, s *Source, set Settings, b *recordingSink) {
 			s.updateTargets(t, set, targetOf(list[0]))
 			time.Sleep(20 * time.Second)
 			list[0].Write("next")
@@ -62,7 +62,7 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 			b.expect(t, append(want, "next")...)
 		})
 	}
-	f(func(_ *kubeletfake.Container, put func(time.Duration, string) time.Time) time.Time {
+	f(func(_ *kubefake.Container, put func(time.Duration, string) time.Time) time.Time {
 		put(0, "sent")
 		put(0, "sent, and newer than the last")
 		last := put(200*time.Millisecond, "last")
@@ -70,10 +70,10 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 		put(0, "new")
 		return last
 	}, "older", "new")
-	f(func(_ *kubeletfake.Container, put func(time.Duration, string) time.Time) time.Time {
+	f(func(_ *kubefake.Container, put func(time.Duration, string) time.Time) time.Time {
 		return put(0, "last")
 	})
-	f(func(c *kubeletfake.Container, put func(time.Duration, string) time.Time) time.Time {
+	f(func(c *kubefake.Container, put func(time.Duration, string) time.Time) time.Time {
 		put(0, "sent")
 		last := put(0, "last")
 		put(0, "the end")
@@ -83,14 +83,14 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 		put(0, "again")
 		return last
 	}, "the end", "again")
-	f(func(c *kubeletfake.Container, put func(time.Duration, string) time.Time) time.Time {
+	f(func(c *kubefake.Container, put func(time.Duration, string) time.Time) time.Time {
 		last := put(0, "last")
 		put(0, "gone")
 		c.Rotate()
 		put(0, "new")
 		return last
 	}, "new")
-	f(func(_ *kubeletfake.Container, put func(time.Duration, string) time.Time) time.Time {
+	f(func(_ *kubefake.Container, put func(time.Duration, string) time.Time) time.Time {
 		put(0, "before")
 		at := time.Now().Add(50 * time.Millisecond) // no line has this time
 		put(0, "after")
@@ -130,7 +130,7 @@ func TestPositionFilesOfEarlierBuildsAreRead(t *testing.T) {
 }
 
 func TestPositionOfAnIdleLogSurvivesPowerCut(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line")

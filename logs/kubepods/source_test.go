@@ -23,7 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/ownership"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
@@ -57,7 +57,7 @@ func (sink *recordingSink) expect(t *testing.T, want ...string) {
 }
 
 // targetOf returns the target that discovery makes of a container.
-func targetOf(c *kubeletfake.Container, more ...string) telemetry.Target {
+func targetOf(c *kubefake.Container, more ...string) telemetry.Target {
 	pod, name := c.Pod(), c.Name()
 	return labels.FromStrings(append([]string{
 		"__meta_kubernetes_namespace", pod.Namespace, "__meta_kubernetes_pod_name", pod.Name,
@@ -66,16 +66,16 @@ func targetOf(c *kubeletfake.Container, more ...string) telemetry.Target {
 }
 
 // runSource runs a source in a synctest bubble until scenario returns.
-func runSource(t *testing.T, scenario func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink)) {
+func runSource(t *testing.T, scenario func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink)) {
 	t.Helper()
-	runSourceWithSetup(t, func(*kubeletfake.Server, vfs.FS) {}, scenario)
+	runSourceWithSetup(t, func(*kubefake.Kubelet, vfs.FS) {}, scenario)
 }
 
 // runSourceWithSetup is like runSource, but calls setup before it creates the source.
-func runSourceWithSetup(t *testing.T, setup func(*kubeletfake.Server, vfs.FS), scenario func(*kubeletfake.Server, *Source, Settings, *recordingSink)) {
+func runSourceWithSetup(t *testing.T, setup func(*kubefake.Kubelet, vfs.FS), scenario func(*kubefake.Kubelet, *Source, Settings, *recordingSink)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		api := kubeletfake.New()
+		api := kubefake.NewKubelet()
 		sink := &recordingSink{}
 		disk := vfs.NewMem()
 		setup(api, disk)
@@ -105,7 +105,7 @@ func (s *Source) updateTargets(t *testing.T, set Settings, list ...telemetry.Tar
 }
 
 func TestLinesArriveOnceAcrossDisconnects(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		s.updateTargets(t, set, targetOf(c))
@@ -125,7 +125,7 @@ func TestLinesArriveOnceAcrossDisconnects(t *testing.T) {
 
 // However many logs there are, all are followed soon after the start.
 func TestManyLogsAreFollowedSoon(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		n := 2000
 		if testenv.IsShort(t) {
 			n = 400
@@ -153,7 +153,7 @@ func numberedLines(n int) (list []string) {
 
 // Each line is read once across restarts, crashes and exits.
 func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(3 * time.Second)
@@ -187,7 +187,7 @@ func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
 
 // A crash loop causes few requests.
 func TestCrashLoopCostsLessThanARequestASecond(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		s.updateTargets(t, set, targetOf(c))
 		n, began := 0, time.Now()
@@ -211,11 +211,11 @@ func TestCrashLoopCostsLessThanARequestASecond(t *testing.T) {
 }
 
 func TestCompletedPodIsReadOnceAndLeftAlone(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "job", corev1.RestartPolicyNever, "app")[0]
 		c.Start()
 		c.Write("line 0")
-		c.Put(kubeletfake.Record{At: time.Now(), Text: "without an end", Partial: true})
+		c.Put(kubefake.LogRecord{At: time.Now(), Text: "without an end", Partial: true})
 		c.Exit(0)
 		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(20 * time.Second)
@@ -232,14 +232,14 @@ func TestCompletedPodIsReadOnceAndLeftAlone(t *testing.T) {
 // The pod is deleted at various times around the requests that confirm its last line.
 func TestUnterminatedLineOfDeletedPodArrivesOnce(t *testing.T) {
 	for _, delay := range []time.Duration{0, 100 * time.Millisecond, time.Second, time.Minute} {
-		runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+		runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 			c := api.Add("shop", "job", corev1.RestartPolicyNever, "app")[0]
 			c.Start()
 			c.Write("line 0")
 			s.updateTargets(t, set, targetOf(c))
 			time.Sleep(time.Second)
 
-			c.Put(kubeletfake.Record{At: time.Now(), Text: "without an end", Partial: true})
+			c.Put(kubefake.LogRecord{At: time.Now(), Text: "without an end", Partial: true})
 			c.Exit(0)
 			time.Sleep(delay)
 			api.Remove("shop", "job")
@@ -253,7 +253,7 @@ func TestUnterminatedLineOfDeletedPodArrivesOnce(t *testing.T) {
 // A kubelet error in the response body is reported as a problem, and the available lines are still
 // read.
 func TestKubeletErrorsAreNotForwarded(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line 0")
@@ -278,7 +278,7 @@ func TestKubeletErrorsAreNotForwarded(t *testing.T) {
 
 // A kubelet that misses a rotation silently keeps following the old file.
 func TestMissedRotationIsFound(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		for i := range 10 {
@@ -306,7 +306,7 @@ func (s slowSink) Append(ctx context.Context, list []logs.Entry) error {
 
 // A missed rotation is also detected while a long backlog is being read.
 func TestMissedRotationIsFoundBehindABacklog(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		var want []string
@@ -331,7 +331,7 @@ func TestMissedRotationIsFoundBehindABacklog(t *testing.T) {
 
 // After a rotation during an outage, reading resumes in the new file.
 func TestRotationDuringOutageLosesOnlyRotatedLines(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line 0")
@@ -359,7 +359,7 @@ func TestRotationDuringOutageLosesOnlyRotatedLines(t *testing.T) {
 
 // Labels are not part of a position, even if they are part of the key.
 func TestLabelChangeLosesNoLines(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		for i := range 30 {
@@ -373,7 +373,7 @@ func TestLabelChangeLosesNoLines(t *testing.T) {
 
 // The last lines of a deleted pod are read, although it is no longer a target.
 func TestDeletedPodIsReadToItsEnd(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line 0")
@@ -393,7 +393,7 @@ func TestDeletedPodIsReadToItsEnd(t *testing.T) {
 
 // A target that disappears briefly resumes at its position.
 func TestTargetThatComesBackIsReadOnce(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		n := 0
@@ -418,7 +418,7 @@ func TestTargetThatComesBackIsReadOnce(t *testing.T) {
 
 // After the clock is set back, new lines are older than all earlier ones.
 func TestClockRewindLosesNoLines(t *testing.T) {
-	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+	runSource(t, func(api *kubefake.Kubelet, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		s.updateTargets(t, set, targetOf(c))
@@ -427,7 +427,7 @@ func TestClockRewindLosesNoLines(t *testing.T) {
 			if i >= 20 {
 				at = at.Add(-time.Minute)
 			}
-			c.Put(kubeletfake.Record{At: at, Text: fmt.Sprintf("line %d", i)})
+			c.Put(kubefake.LogRecord{At: at, Text: fmt.Sprintf("line %d", i)})
 			time.Sleep(500 * time.Millisecond)
 			if i%9 == 0 || i == 20 {
 				api.AbortStreams()

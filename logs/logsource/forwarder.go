@@ -1,5 +1,6 @@
 // Package logsource provides the forwarding loop of all log sources. It appends lines with retries,
-// counts them, and shows them in live debugging.
+// counts them, and shows them in live debugging. For sources that receive lines, it also assigns
+// streams and arrival times.
 //
 //	source: read ─► Forwarder.Forward ─► logs.Sink
 //	source: move the cursor ◄──┘ nil

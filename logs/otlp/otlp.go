@@ -25,7 +25,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -55,13 +55,13 @@ func (s Settings) isEnabled(label string) bool {
 }
 
 // Lines is Settings.Lines with the default settings.
-func Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, err error) {
+func Lines(data plog.Logs, table *logsource.StreamTable, now int64) (list []logs.Entry, err error) {
 	return Settings{}.Lines(data, table, now)
 }
 
 // Lines returns a line for each record, with the streams of table. Records without a time get now,
 // in Unix ns. An error means that some records were skipped.
-func (s Settings) Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, err error) {
+func (s Settings) Lines(data plog.Logs, table *logsource.StreamTable, now int64) (list []logs.Entry, err error) {
 	for _, rs := range data.ResourceLogs().All() {
 		for _, ss := range rs.ScopeLogs().All() {
 			for _, r := range ss.LogRecords().All() {
@@ -85,7 +85,7 @@ type record struct {
 }
 
 // convertRecord returns one record as a line.
-func (s Settings) convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error) {
+func (s Settings) convertRecord(r record, table *logsource.StreamTable, now int64) (logs.Entry, error) {
 	found := r.collectLabels(s)
 	write, known := formats[r.format()]
 	if !known {

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource"
 )
 
 // parseLogs parses OTLP JSON.
@@ -43,7 +43,7 @@ const (
 func TestLinesOfRecords(t *testing.T) {
 	f := func(resource, record, lset, text string) {
 		t.Helper()
-		list, err := Lines(newSingleRecord(t, resource, record), &arrival.Table{}, 7)
+		list, err := Lines(newSingleRecord(t, resource, record), &logsource.StreamTable{}, 7)
 		if err != nil || len(list) != 1 {
 			t.Fatalf("%d lines, %v", len(list), err)
 		}
@@ -66,7 +66,7 @@ func TestLinesOfRecords(t *testing.T) {
 func TestUnknownFormatSkipsOnlyItsRecord(t *testing.T) {
 	data := newSingleRecord(t, shop, `"body": {"stringValue": "a"}, "attributes": [{"key": "loki.format", "value": {"stringValue": "xml"}}]`)
 	newSingleRecord(t, shop, `"body": {"stringValue": "b"}`).ResourceLogs().MoveAndAppendTo(data.ResourceLogs())
-	list, err := Lines(data, &arrival.Table{}, 7)
+	list, err := Lines(data, &logsource.StreamTable{}, 7)
 	if err == nil || len(list) != 1 || list[0].Time != 7 {
 		t.Errorf("%d lines, %v", len(list), err)
 	}
@@ -80,7 +80,7 @@ func TestRoundTripPreservesLabels(t *testing.T) {
 	if name, _ := r.Attributes().Get("log.file.name"); name.AsString() != "a.log" {
 		t.Errorf("attributes are %v", r.Attributes().AsRaw())
 	}
-	list, err := Lines(data, &arrival.Table{}, 9)
+	list, err := Lines(data, &logsource.StreamTable{}, 9)
 	if err != nil || len(list) != 1 || list[0].Time != 5 {
 		t.Fatalf("%v, %v", list, err)
 	}
@@ -108,7 +108,7 @@ func FuzzLines(f *testing.F) {
 		if err != nil {
 			return
 		}
-		list, err := Lines(data, &arrival.Table{}, 7)
+		list, err := Lines(data, &logsource.StreamTable{}, 7)
 		if n := data.LogRecordCount(); err == nil && len(list) != n {
 			t.Errorf("%d lines of %d records", len(list), n)
 		}
@@ -127,7 +127,7 @@ func TestSettingsSelectLabelsAndTenant(t *testing.T) {
 		{"key": "loki.attribute.labels", "value": {"stringValue": "_a__b"}}, {"key": "_a__b", "value": {"stringValue": "c"}}]`
 	f := func(s Settings, want string) {
 		t.Helper()
-		list, err := s.Lines(newSingleRecord(t, shop, record), &arrival.Table{}, 7)
+		list, err := s.Lines(newSingleRecord(t, shop, record), &logsource.StreamTable{}, 7)
 		if err != nil || len(list) != 1 {
 			t.Fatalf("%d lines, %v", len(list), err)
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
 	"github.com/divvy-collector/divvy/base/vfs"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // AlloyName is the name of Alloy's file in the directory of a component.
@@ -50,7 +50,7 @@ type alloyFile struct{ Positions map[alloyKey]string }
 func ReadAlloy(disk vfs.FS, name string) ([]AlloyEntry, error) {
 	text, err := atomicfile.Read(disk, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		text, err = atomicfile.Read(disk, alloyid.TranslatePath(name))
+		text, err = atomicfile.Read(disk, telemetry.ToAlloyPath(name))
 	}
 	if err != nil {
 		return nil, err

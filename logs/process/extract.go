@@ -8,8 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/regexprefix"
-	"github.com/divvy-collector/divvy/logs/process/extract/logfmt"
-	"github.com/divvy-collector/divvy/logs/process/extract/pattern"
+	"github.com/divvy-collector/divvy/logs/process/extract"
 	"github.com/divvy-collector/divvy/logs/process/linematch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -159,7 +158,7 @@ type unnamedRegexStage struct{ regex *regexStage }
 
 func (*unnamedRegexStage) processLine(*line) verdict { return nextStep }
 
-// Pattern extracts values from a line or a value with a pattern; see package pattern.
+// Pattern extracts values from a line or a value with a pattern; see package extract.
 type Pattern struct {
 	Pattern string
 	Source  string // "": the line
@@ -170,13 +169,13 @@ func (s Pattern) declareValues(n *valueUsage) {
 	if s.Source != "" {
 		n.markRead(s.Source)
 	}
-	if p, err := pattern.Parse(s.Pattern); err == nil {
+	if p, err := extract.ParsePattern(s.Pattern); err == nil {
 		n.markWritten(p.Names()...)
 	}
 }
 
 func (s Pattern) compile(b *builder) error {
-	p, err := pattern.Parse(s.Pattern)
+	p, err := extract.ParsePattern(s.Pattern)
 	if err != nil {
 		return fmt.Errorf("pattern: %w", err)
 	}
@@ -202,7 +201,7 @@ func (s Pattern) compile(b *builder) error {
 type patternStage struct {
 	step    int
 	source  int
-	pattern *pattern.Pattern
+	pattern *extract.Pattern
 	found   []captureGroups // found[n-1] applies when n values were captured
 }
 
@@ -314,7 +313,7 @@ func (ls *logfmtStage) processLine(l *line) verdict {
 	}
 
 	isMatch := false
-	for s := logfmt.Scan(t); ; {
+	for s := extract.ScanLogfmt(t); ; {
 		p, ok := s.Next()
 		if !ok {
 			break
@@ -338,12 +337,12 @@ func (ls *logfmtStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-func (w *workspace) decodeLogfmtValue(p logfmt.Pair) value {
+func (w *workspace) decodeLogfmtValue(p extract.LogfmtPair) value {
 	if !p.Escaped {
 		return value{kind: kindString, text: p.Value}
 	}
 
 	from := len(w.mem)
-	w.mem = logfmt.Unescape(w.mem, p.Value)
+	w.mem = extract.UnescapeLogfmt(w.mem, p.Value)
 	return value{kind: kindString, text: w.textSince(from)}
 }

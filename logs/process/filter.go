@@ -10,7 +10,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/regexprefix"
 	"github.com/divvy-collector/divvy/logs/process/linematch"
-	"github.com/divvy-collector/divvy/logs/process/linematch/selector"
 )
 
 // Drop drops lines for which all of its conditions hold.
@@ -180,7 +179,7 @@ func (m Match) compile(b *builder) error {
 	if m.Selector == "" {
 		return errors.New(`selector is empty: name the labels of the lines to match, such as "{job=\"shop\"}"`)
 	}
-	sel, err := selector.Parse(m.Selector)
+	sel, err := linematch.ParseSelector(m.Selector)
 	if err != nil {
 		return fmt.Errorf("selector: %w", err)
 	}
@@ -212,7 +211,7 @@ func (m Match) compile(b *builder) error {
 
 type matchStage struct {
 	dropCounter
-	sel   *selector.Selector
+	sel   *linematch.Selector
 	step  int
 	index int // in labelSet.selectorResults
 	drops bool

@@ -34,7 +34,7 @@ func (l *linter) checkStages(outer stageRef, stages []Stage) {
 		case Labels:
 			l.checkLabels(ref, s)
 		case Timestamp:
-			if f, err := timestamps.New(s.Format, s.Location); err == nil && f.Coarse() {
+			if f, err := timestamps.NewFormat(s.Format, s.Location); err == nil && f.Coarse() {
 				l.warn(ref, "the format %q names neither day nor hour; write a layout such as 2006-01-02T15:04:05",
 					s.Format)
 			}

@@ -36,8 +36,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
-	"github.com/divvy-collector/divvy/base/filewatch/namedfiles"
+	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -45,9 +44,9 @@ import (
 
 // Config holds the stages and the destination of a Pipeline.
 type Config struct {
-	Stages []Stage            // in order
-	Next   logs.Sink          // nil: lines are dropped
-	Files  namedfiles.Version // a change opens the databases of stage.geoip again
+	Stages []Stage           // in order
+	Next   logs.Sink         // nil: lines are dropped
+	Files  filewatch.Version // a change opens the databases of stage.geoip again
 
 	// Update ignores the following fields.
 	Memory *memory.Account // admits the series of stage.metrics; may be nil
@@ -82,7 +81,7 @@ type Pipeline struct {
 // A pipelineState is the immutable configuration that Append uses.
 type pipelineState struct {
 	stages []Stage
-	files  namedfiles.Version
+	files  filewatch.Version
 	prog   *program
 	next   logs.Sink
 }
@@ -109,7 +108,7 @@ func New(cfg Config) (*Pipeline, error) {
 		return nil, err
 	}
 
-	ownmetrics.Register(cfg.Registry, append(p.metrics.all, p.custom)...)
+	accounting.RegisterMetrics(cfg.Registry, append(p.metrics.all, p.custom)...)
 	return p, nil
 }
 

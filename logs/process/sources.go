@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/cache"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -34,7 +34,7 @@ type sourceCache struct {
 	mu          sync.Mutex
 	all         *cache.Cache[*logs.Stream, *source]
 	histories   *historyStore
-	lastWarning atomictime.Time // when a label with too many values was last reported
+	lastWarning syncs.AtomicTime // when a label with too many values was last reported
 }
 
 func newSourceCache(prog *program) *sourceCache {

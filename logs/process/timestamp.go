@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/logs/timestamps"
-	"github.com/divvy-collector/divvy/logs/timestamps/tiebreak"
 )
 
 // Timestamp sets the time of a line from an extracted value.
@@ -42,7 +41,7 @@ func (t Timestamp) compile(b *builder) error {
 		keep:  t.OnDuplicate == "keep",
 	}
 	for _, format := range append([]string{t.Format}, t.Fallbacks...) {
-		f, err := timestamps.New(format, t.Location)
+		f, err := timestamps.NewFormat(format, t.Location)
 		if err != nil {
 			return err
 		}
@@ -68,7 +67,7 @@ type timestampStage struct {
 // A timestampHistory holds the recent times that one stage has set for lines with the same labels.
 type timestampHistory struct {
 	mu      sync.Mutex
-	history tiebreak.History
+	history timestamps.History
 	usedAt  time.Time
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/limit"
 )
 
 // statusBlocked is Loki's status for a tenant that its operator has blocked. It is a 2xx code so
@@ -60,7 +59,7 @@ func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	case r.Err != nil:
 	case r.Status == statusBlocked, v.Outcome == deliver.Taken && strings.Contains(text, "ingestion blocked"):
 		v.Outcome = deliver.Rejected
-	case r.Status == http.StatusTooManyRequests && limit.FindScope(text) == limit.Series:
+	case r.Status == http.StatusTooManyRequests && deliver.FindLimitScope(text) == deliver.SeriesLimit:
 		// Loki drops the lines of all new streams, and reports this only if one was last in the request.
 		return verdict{Outcome: deliver.Stored, reason: streamLimited, lost: 1}
 	case r.Status == http.StatusTooManyRequests && !retry429:

@@ -39,7 +39,7 @@ const (
 )
 
 // loadDedupIndex indexes the last records of a queue, skipping unreadable ones.
-func loadDedupIndex(log *queue.Log) *dedupIndex {
+func loadDedupIndex(log *queue.Queue) *dedupIndex {
 	d := &dedupIndex{byOrigin: map[uint64][]queuedLine{}}
 	log.Last(maxDedupBytes, func(rec queue.Record) {
 		if b, err := readBlock(rec); err == nil {

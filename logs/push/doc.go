@@ -6,7 +6,7 @@
 // read the queue, merge pending records into one request without decoding them, and advance the
 // queue's cursor after the response.
 //
-//	Append ─► streams ─► encoder ─► queue.Log ─► lanes ─► merge ─► HTTP
+//	Append ─► streams ─► encoder ─► queue.Queue ─► lanes ─► merge ─► HTTP
 //
 // The encoded labels, tenant and lane of a stream are computed once (streams.go). A record holds
 // lines of one tenant and one lane (record.go). A stream stays in its lane, which has one request

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/order"
@@ -36,7 +36,7 @@ type endpoint struct {
 	dedup   atomic.Pointer[dedupIndex]
 
 	moves    atomic.Bool            // lines of a source that moves between nodes have arrived
-	logged   atomictime.Time        // last warning about rejected lines
+	logged   syncs.AtomicTime       // last warning about rejected lines
 	accepted atomic.Pointer[string] // tenant of the latest accepted request
 }
 
@@ -94,7 +94,7 @@ func (e *endpoint) Protocol() writer.Protocol {
 		Probe:    e.probe,
 		Totals:   e.counter.Totals,
 		IsShared: e.moves.Load,
-		Load:     func(log *queue.Log) { e.dedup.Store(loadDedupIndex(log)) },
+		Load:     func(log *queue.Queue) { e.dedup.Store(loadDedupIndex(log)) },
 		Run:      e.run,
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // routes are the values of the label route, by path.
@@ -56,7 +56,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		m.dropped.WithLabelValues(reason)
 	}
 
-	ownmetrics.Register(reg, m.written, m.dropped, m.inflight)
+	accounting.RegisterMetrics(reg, m.written, m.dropped, m.inflight)
 	return m
 }
 

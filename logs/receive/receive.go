@@ -1,5 +1,5 @@
-// Package receive implements Loki's push API for senders such as Promtail, Alloy, Fluent Bit,
-// Vector and curl.
+// Package receive implements Loki's push API for senders such as Promtail, Alloy, Fluent Bit, Vector
+// and curl, and the log drains of Firehose and Heroku.
 //
 //	POST /loki/api/v1/push ─► body ─► snappy, protobuf ─┐
 //	                              └─► JSON ─────────────┼─► request ─► Sink
@@ -37,10 +37,9 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -76,18 +75,18 @@ type Receiver struct {
 	log       *slog.Logger
 	metrics   *metrics
 	memory    *memory.Account
-	clock     arrival.Clock
+	clock     logsource.ArrivalClock
 	bodies    bodyPool
 	forwarder *logsource.Forwarder
-	waiting   logs.Origin     // holds the times at which requests started waiting for the sink, in Unix ns
-	logged    atomictime.Time // when a rejection was last logged
+	waiting   logs.Origin      // holds the times at which requests started waiting for the sink, in Unix ns
+	logged    syncs.AtomicTime // when a rejection was last logged
 	config    atomic.Pointer[activeConfig]
 }
 
 // An activeConfig is the configuration that requests use. It is immutable except for its tables.
 type activeConfig struct {
 	Config
-	tables arrival.Tables
+	tables logsource.StreamTables
 }
 
 // New returns a Receiver.

@@ -26,14 +26,14 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource"
 )
 
 // parseBody returns the lines that the parser f finds in body.
 func parseBody(f func(*request, []byte) error, body []byte) ([]string, error) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20, IncomingTime: true})
-	in := &request{receiver: r, config: r.config.Load(), ctx: context.Background(), table: &arrival.Table{}, list: new([]logs.Entry)}
+	in := &request{receiver: r, config: r.config.Load(), ctx: context.Background(), table: &logsource.StreamTable{}, list: new([]logs.Entry)}
 	err := errors.Join(f(in, body), in.flush())
 	for i, at := range next.times {
 		next.got[i] = fmt.Sprint(at) + " " + next.got[i]

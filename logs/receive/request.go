@@ -14,7 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -45,13 +45,13 @@ type request struct {
 	receiver *Receiver
 	config   *activeConfig
 	ctx      context.Context
-	table    *arrival.Table
+	table    *logsource.StreamTable
 	tenant   string
 	reserved *memory.Reservation
 
-	found      arrival.Found // the current stream
-	list       *[]logs.Entry // lines not yet forwarded
-	accepted   int           // lines that the sink has accepted
+	found      logsource.FoundStream // the current stream
+	list       *[]logs.Entry         // lines not yet forwarded
+	accepted   int                   // lines that the sink has accepted
 	rejections rejectionList
 
 	key         []byte
@@ -74,7 +74,7 @@ const (
 // startStream selects the stream for the following lines, from the unparsed labels in text.
 func (in *request) startStream(format byte, text []byte, parse func([]byte) (telemetry.Labels, error)) {
 	if len(text) > maxLabelsBytes {
-		in.found = arrival.Found{Err: errLongLabels}
+		in.found = logsource.FoundStream{Err: errLongLabels}
 		in.rejections.add(errLongLabels)
 		return
 	}
@@ -84,12 +84,12 @@ func (in *request) startStream(format byte, text []byte, parse func([]byte) (tel
 	in.key = append(in.key, 0)
 	in.key = append(in.key, text...)
 
-	in.found = in.table.Find(in.key, func() arrival.Found {
+	in.found = in.table.Find(in.key, func() logsource.FoundStream {
 		lset, err := parse(text)
 		if err == nil {
 			return in.resolveStream(lset)
 		}
-		return arrival.Found{Err: fmt.Errorf("labels %s: %w", truncateText(text), err)}
+		return logsource.FoundStream{Err: fmt.Errorf("labels %s: %w", truncateText(text), err)}
 	})
 	if in.found.Err != nil {
 		in.rejections.add(in.found.Err)
@@ -101,33 +101,33 @@ func (in *request) startFixedStream() {
 	in.key = append(in.key[:0], fixedLabels)
 	in.key = append(in.key, in.tenant...)
 
-	in.found = in.table.Find(in.key, func() arrival.Found {
+	in.found = in.table.Find(in.key, func() logsource.FoundStream {
 		b := labels.NewBuilder(labels.FromMap(in.config.Labels))
-		return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
+		return logsource.FoundStream{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
 	})
 }
 
 // resolveStream applies the fixed labels and the rules to the sender's labels.
-func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
+func (in *request) resolveStream(lset telemetry.Labels) logsource.FoundStream {
 	b := labels.NewBuilder(lset)
 	for name, value := range in.config.Labels {
 		b.Set(name, value)
 	}
 	lset = b.Labels()
 	if lset.IsEmpty() {
-		return arrival.Found{Err: errors.New("labels {}: a stream needs one label at least")}
+		return logsource.FoundStream{Err: errors.New("labels {}: a stream needs one label at least")}
 	}
 
-	after, keep := arrival.Labels(in.config.Rules, lset)
+	after, keep := logsource.RelabelStream(in.config.Rules, lset)
 	if !keep || after.IsEmpty() {
-		return arrival.Found{}
+		return logsource.FoundStream{}
 	}
 	if err := checkNames(after); err != nil {
-		return arrival.Found{Err: fmt.Errorf("labels %s: %w", truncateText([]byte(lset.String())), err)}
+		return logsource.FoundStream{Err: fmt.Errorf("labels %s: %w", truncateText([]byte(lset.String())), err)}
 	}
 
 	b.Reset(after)
-	return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
+	return logsource.FoundStream{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
 }
 
 // checkNames rejects a label without a name. Any other name, such as service.name, is valid: a

@@ -24,7 +24,6 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -73,7 +72,7 @@ func New(cfg Config) *Rules {
 	r.metrics = newMetrics(func() float64 { return float64(r.state.Load().cache.size()) })
 
 	r.Update(cfg)
-	ownmetrics.Register(cfg.Registry, r.metrics.all...)
+	accounting.RegisterMetrics(cfg.Registry, r.metrics.all...)
 	return r
 }
 

@@ -26,17 +26,15 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/base/cache"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/secretfilter/rules"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Config configures a Filter.
 type Config struct {
-	Rules   *rules.Set
+	Rules   *RuleSet
 	With    string  // the replacement, see maskSecret; "": use Percent
 	Percent int     // how much of a secret is hidden, from 1 to 100
 	Rate    float64 // the share of lines that are searched; 1: all
@@ -69,8 +67,8 @@ type Filter struct {
 	flow        *live.Flow
 	metrics     *metrics
 	state       atomic.Pointer[Config]
-	lastWarning atomictime.Time // about a timeout
-	pool        sync.Pool       // of *workspace
+	lastWarning syncs.AtomicTime // about a timeout
+	pool        sync.Pool        // of *workspace
 
 	mu              sync.Mutex
 	timedOutStreams *cache.Cache[*logs.Stream, *logs.Stream] // streams with LabelLate
@@ -93,7 +91,7 @@ func New(cfg Config) *Filter {
 
 	f.Update(cfg)
 	m := f.metrics
-	ownmetrics.Register(cfg.Registry, m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration)
+	accounting.RegisterMetrics(cfg.Registry, m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration)
 	return f
 }
 
@@ -117,7 +115,7 @@ func (f *Filter) Sync() error { return logs.Sync(f.state.Load().Next) }
 type workspace struct {
 	out        []logs.Entry
 	mem        []byte // redacted lines
-	found      []rules.Finding
+	found      []Finding
 	redactions []redaction
 }
 
@@ -222,7 +220,7 @@ func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 }
 
 // publishLive sends a redacted line and the rules that matched to live debugging.
-func (f *Filter) publishLive(e *logs.Entry, found []rules.Finding) {
+func (f *Filter) publishLive(e *logs.Entry, found []Finding) {
 	f.live.Publish(func() string {
 		var text strings.Builder
 		text.WriteString(e.Stream.Labels.String() + " " + string(e.Line))

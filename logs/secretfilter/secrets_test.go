@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/secretfilter/rules"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -60,7 +59,7 @@ func filterLines(t *testing.T, f *Filter, r *recorder, lines ...string) string {
 
 func newDefaultConfig(t *testing.T, r *recorder) Config {
 	t.Helper()
-	set, err := rules.Default()
+	set, err := DefaultRules()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +93,7 @@ func TestSecretsAreReplaced(t *testing.T) {
 
 // Overlapping secrets are redacted as one.
 func TestOverlappingSecrets(t *testing.T) {
-	w := &workspace{found: []rules.Finding{{Rule: "a", From: 0, To: 4}, {Rule: "b", From: 2, To: 6}, {Rule: "c", From: 0, To: 2}}}
+	w := &workspace{found: []Finding{{Rule: "a", From: 0, To: 4}, {Rule: "b", From: 2, To: 6}, {Rule: "c", From: 0, To: 2}}}
 	if got := string(w.redactLine(&Config{Percent: 100}, []byte("abcdef abcd ef"))); got != "REDACTED REDACTED ef" {
 		t.Error(got)
 	}

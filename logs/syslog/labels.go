@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
+	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -115,12 +115,12 @@ func (in *batchBuilder) findStream(m *Message, problem string) *logs.Stream {
 	}
 	in.key = key
 
-	return in.table.Find(key, func() arrival.Found {
-		after, keep := arrival.Labels(in.state.Rules, in.buildLabels(m, problem))
+	return in.table.Find(key, func() logsource.FoundStream {
+		after, keep := logsource.RelabelStream(in.state.Rules, in.buildLabels(m, problem))
 		if !keep {
-			return arrival.Found{}
+			return logsource.FoundStream{}
 		}
-		return arrival.Found{Stream: in.table.Stream(sanitizeLabelNames(after))}
+		return logsource.FoundStream{Stream: in.table.Stream(sanitizeLabelNames(after))}
 	}).Stream
 }
 

@@ -3,7 +3,7 @@ package syslog
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // Metrics holds the metrics that all listeners of a component share.
@@ -17,7 +17,7 @@ type Metrics struct {
 // number of datagrams that the kernel dropped before they were read.
 func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
-		return ownmetrics.NewCounter(reg, "loki_source_syslog_"+name, help)
+		return accounting.NewCounter(reg, "loki_source_syslog_"+name, help)
 	}
 
 	m := &Metrics{
@@ -38,7 +38,7 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 		Name: "loki_source_syslog_udp_dropped_datagrams_total",
 		Help: "Total number of datagrams that the kernel dropped because they came faster than they were read",
 	}, kernel)
-	ownmetrics.Register(reg, m.kernel)
+	accounting.RegisterMetrics(reg, m.kernel)
 	return m
 }
 

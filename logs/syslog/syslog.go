@@ -37,8 +37,7 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/arrival"
-	"github.com/divvy-collector/divvy/logs/timestamps/tiebreak"
+	"github.com/divvy-collector/divvy/logs/timestamps"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -90,7 +89,7 @@ type Route struct {
 // A Listener receives messages on one address.
 type Listener struct {
 	cfg   Config
-	clock arrival.Clock
+	clock logsource.ArrivalClock
 	state atomic.Pointer[routeState]
 
 	forwarder *logsource.Forwarder
@@ -114,7 +113,7 @@ type Status struct {
 type routeState struct {
 	Route
 	usage  labelUsage
-	tables arrival.Tables
+	tables logsource.StreamTables
 }
 
 // New returns a Listener.
@@ -206,13 +205,13 @@ func (l *Listener) setNotReady(problem string) {
 type batchBuilder struct {
 	listener *Listener
 	state    *routeState
-	table    *arrival.Table
+	table    *logsource.StreamTable
 	peer     peer
 	list     []logs.Entry
 	message  Message
 	key      []byte
-	now      time.Time        // the arrival time of the batch
-	times    tiebreak.History // recent times of messages
+	now      time.Time          // the arrival time of the batch
+	times    timestamps.History // recent times of messages
 }
 
 func (l *Listener) newBatchBuilder() *batchBuilder { return &batchBuilder{listener: l} }

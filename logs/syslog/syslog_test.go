@@ -19,8 +19,8 @@ import (
 
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -313,7 +313,7 @@ func TestShutdownForwardsReceivedMessages(t *testing.T) {
 
 // An address in use is reported, and retried until it is free.
 func TestListensWhenTheAddressIsFree(t *testing.T) {
-	taken, err := net.Listen("tcp", testport.ReserveAddr(t))
+	taken, err := net.Listen("tcp", testnet.ReserveAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -397,7 +397,7 @@ func TestNamesAreCached(t *testing.T) {
 
 // The kernel eventually drops datagrams that the sink does not accept, and Dropped reports them.
 func TestKernelDropsAreCounted(t *testing.T) {
-	integration.RequireLinux(t, "the count of dropped datagrams")
+	testenv.RequireLinux(t, "the count of dropped datagrams")
 	cfg := newTestConfig(true, Raw)
 	cfg.MaxMessage, cfg.Grace = 60_000, time.Millisecond
 	l := New(cfg, Route{Next: &recorder{fail: errors.New("full")}})

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/timestamps/yearless"
+	"github.com/divvy-collector/divvy/logs/timestamps"
 )
 
 // maxSkew is how far a sender's clock may be ahead.
-const maxSkew = yearless.MaxSkew
+const maxSkew = timestamps.MaxSkew
 
 // A wallClock is a date and time without a zone, stored as UTC. Year 0 means no year.
 type wallClock struct{ time time.Time }
@@ -17,7 +17,7 @@ type wallClock struct{ time time.Time }
 func (w wallClock) inLocation(loc *time.Location, now time.Time) time.Time {
 	t := w.time
 	if t.Year() < 1970 {
-		return yearless.Complete(t, loc, now)
+		return timestamps.CompleteYear(t, loc, now)
 	}
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), loc)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/filematch"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -145,7 +144,7 @@ func (r *fixture) restart() {
 	if err := r.store.open(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
 		r.t.Fatal(err)
 	}
-	r.setWatcher(&notice.Watcher{}) // no notifications: only the clock triggers checks
+	r.setWatcher(&filematch.Watcher{}) // no notifications: only the clock triggers checks
 	r.policy.started = r.clock
 	r.circle.join(r.member)
 	r.SetTargets(r.targets)

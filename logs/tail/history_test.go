@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/testkit/testenv"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
 )
 
 // A simulation writes numbered lines to app.log, and rotates it.
@@ -184,7 +183,7 @@ func (s *simulation) changeNeighbours() {
 // Under random faults of the files, the process and the receiver, each selected file delivers each
 // line once, the lines of a log are in order, and no other file is read.
 func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
-	integration.RequireLinux(t, "the present names of open files")
+	testenv.RequireLinux(t, "the present names of open files")
 	seeds := uint64(testenv.Pick(450, 2000))
 	if testenv.IsShort(t) {
 		seeds = 30

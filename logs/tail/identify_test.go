@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/base/condition/conditiontest"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // expectFiles waits until every file is identified, and compares the number of lines by file name.
@@ -32,7 +32,7 @@ func (r *fixture) expectFiles(want map[string]int) {
 
 // Each change follows 200 delivered lines of app.log, while the Tailer runs and while it is stopped.
 func TestContentDecidesWhereAFileIsRead(t *testing.T) {
-	integration.RequireLinux(t, "the present names of open files")
+	testenv.RequireLinux(t, "the present names of open files")
 	type counts = map[string]int
 	f := func(name string, change func(*fixture), want counts, others ...string) {
 		t.Helper()

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -20,7 +20,7 @@ type desiredState struct {
 type inbox struct {
 	mu      sync.Mutex
 	desired desiredState
-	watcher *notice.Watcher // woken by each change; nil outside Run
+	watcher *filematch.Watcher // woken by each change; nil outside Run
 }
 
 // takeUpdate returns the latest state. Its isNew is true only for the first call after a change.
@@ -34,7 +34,7 @@ func (in *inbox) takeUpdate() desiredState {
 }
 
 // setWatcher replaces the watcher. The previous one is not used after the call.
-func (in *inbox) setWatcher(w *notice.Watcher) {
+func (in *inbox) setWatcher(w *filematch.Watcher) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.watcher = w

@@ -120,9 +120,9 @@ func (t *Tailer) Status() []Status { return t.logs.listStatus(t.now()) }
 // number of all files. Unlike Status it does not allocate for healthy files.
 func (t *Tailer) ListProblems() (problems []string, files int) { return t.logs.listProblems() }
 
-// Trouble returns the problem of all files: the sink rejects lines, or positions cannot be
+// Fault returns the problem of all files: the sink rejects lines, or positions cannot be
 // written. It is empty if there is none.
-func (t *Tailer) Trouble() string {
+func (t *Tailer) Fault() string {
 	if text := t.policy.awaited.Load(); text != nil {
 		return *text
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
 )
 
 // targetsPerLock is the number of targets after which a poll lets the reader run.
@@ -23,7 +23,7 @@ type fileChecker struct {
 	logger   *slog.Logger
 	metrics  *metrics
 	settings *Settings
-	watcher  *notice.Watcher
+	watcher  *filematch.Watcher
 	opener   *fileOpener
 	targets  *targetSet
 	logs     *logSet

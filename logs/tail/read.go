@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
 )
 
 // A batchReader fills the batch from the queued logs, and saves the positions after its delivery.
 type batchReader struct {
 	logger  *slog.Logger
 	now     func() time.Time
-	watcher *notice.Watcher
+	watcher *filematch.Watcher
 	store   *positionStore
 	logs    *logSet
 	files   *fileTable

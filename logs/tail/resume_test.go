@@ -236,14 +236,14 @@ func TestStatusReportsLag(t *testing.T) {
 		}
 	}
 	r.clock = r.clock.Add(time.Hour)
-	if s := r.Status()[0]; s.Behind != 70 || s.BehindFor < time.Hour || r.Trouble() == "" {
-		t.Errorf("%+v, trouble %q", s, r.Trouble())
+	if s := r.Status()[0]; s.Behind != 70 || s.BehindFor < time.Hour || r.Fault() == "" {
+		t.Errorf("%+v, trouble %q", s, r.Fault())
 	}
 	r.sink.rejections = 0
 	r.advance(tick)
 	r.expectLines(upTo(10)...)
-	if s := r.Status()[0]; s.Behind != 0 || s.BehindFor != 0 || s.Lines != 10 || s.Offset != 70 || r.Trouble() != "" {
-		t.Errorf("%+v, trouble %q", s, r.Trouble())
+	if s := r.Status()[0]; s.Behind != 0 || s.BehindFor != 0 || s.Lines != 10 || s.Offset != 70 || r.Fault() != "" {
+		t.Errorf("%+v, trouble %q", s, r.Fault())
 	}
 	if got := sumMetric(t, r, "loki_source_file_read_lines_total"); got != 10 {
 		t.Errorf("%v lines are counted", got)
@@ -257,7 +257,7 @@ func TestUnreadableLegacyPositionsDelayOnlyTheFirstStart(t *testing.T) {
 	r.write("app.log", lines(0, 5))
 	r.advance(tick)
 	r.expectLines()
-	if text := r.Trouble(); !strings.Contains(text, legacy) {
+	if text := r.Fault(); !strings.Contains(text, legacy) {
 		t.Errorf("the trouble is %q, want the name of the file", text)
 	}
 
@@ -269,7 +269,7 @@ func TestUnreadableLegacyPositionsDelayOnlyTheFirstStart(t *testing.T) {
 	r.must(os.Remove(filepath.Join(r.cfg.Dir, positions.AlloyName)))
 	r.must(os.WriteFile(legacy, []byte("{"), 0o600))
 	r.policy.importPositions(r.cfg.Dir)
-	if text := r.Trouble(); text != "" {
+	if text := r.Fault(); text != "" {
 		t.Errorf("with positions of its own, the trouble is %q", text)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
 )
 
 // compress imitates gzip: the archive gets the time of the original, which is deleted.
@@ -215,7 +215,7 @@ func TestMissingFilesAreLoggedOnce(t *testing.T) {
 // No notification reports that the destination of a dangling link has appeared.
 func TestDestinationOfADanglingLinkIsReadAtOnce(t *testing.T) {
 	r := newFixture(t, Settings{}, "link.log")
-	watcher, _ := notice.Open() // without them every target is polled
+	watcher, _ := filematch.NewWatcher() // without them every target is polled
 	defer watcher.Close()
 	r.setWatcher(watcher)
 	r.must(os.Symlink("0.log", r.path("link.log")))

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
 )
 
 // Run follows files until ctx is done. Then it delivers its last batch, and saves the positions.
@@ -61,7 +61,7 @@ func (t *Tailer) start() {
 		t.cfg.Log.Warn("cannot read or write the positions of files; lines may be sent twice", "err", err)
 	}
 
-	watcher, err := notice.Open()
+	watcher, err := filematch.NewWatcher()
 	if err != nil {
 		t.cfg.Log.Info("the system has no notifications of changed files; polling them instead", "err", err)
 	}
@@ -92,7 +92,7 @@ func (t *Tailer) stop() {
 }
 
 // setWatcher passes the watcher to the parts that use it. The caller must hold filesMu.
-func (t *Tailer) setWatcher(w *notice.Watcher) {
+func (t *Tailer) setWatcher(w *filematch.Watcher) {
 	t.watcher = w
 	t.checker.watcher = w
 	t.reader.watcher = w

@@ -11,7 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
+	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -104,7 +104,7 @@ type Tailer struct {
 	cfg       Config
 	now       func() time.Time
 	inbox     *inbox
-	watcher   *notice.Watcher // nil outside Run
+	watcher   *filematch.Watcher // nil outside Run
 	forwarder *logsource.Forwarder
 	metrics   *metrics
 	member    *circleMember

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/logs/filematch"
-	"github.com/divvy-collector/divvy/logs/filematch/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -47,12 +46,12 @@ type targetSet struct {
 	list   []*target // current names before rotated ones
 	byPath map[string]*target
 	dirs   map[string]*watchedDir
-	byID   map[notice.Dir]*watchedDir
+	byID   map[filematch.WatchedDir]*watchedDir
 	lost   bool // notifications were lost
 }
 
 type watchedDir struct {
-	id      notice.Dir
+	id      filematch.WatchedDir
 	watched bool
 	names   map[string][]*target
 }
@@ -61,17 +60,17 @@ func newTargetSet() *targetSet {
 	return &targetSet{
 		byPath: map[string]*target{},
 		dirs:   map[string]*watchedDir{},
-		byID:   map[notice.Dir]*watchedDir{},
+		byID:   map[filematch.WatchedDir]*watchedDir{},
 	}
 }
 
-func (s *targetSet) handleEvent(e notice.Event) {
+func (s *targetSet) handleEvent(e filematch.Event) {
 	d := s.byID[e.Dir]
 	switch {
-	case e.Kind == notice.Lost:
+	case e.Kind == filematch.Lost:
 		s.lost = true
 	case d == nil:
-	case e.Kind == notice.Gone:
+	case e.Kind == filematch.Gone:
 		d.watched = false
 		delete(s.byID, e.Dir)
 		for _, list := range d.names {
@@ -88,7 +87,7 @@ func (s *targetSet) handleEvent(e notice.Event) {
 }
 
 // watch requests notifications for a target, and for the destination of its link.
-func (s *targetSet) watch(p *target, watcher *notice.Watcher, now time.Time) {
+func (s *targetSet) watch(p *target, watcher *filematch.Watcher, now time.Time) {
 	if p.watched || now.Before(p.retry) {
 		return
 	}
@@ -100,7 +99,7 @@ func (s *targetSet) watch(p *target, watcher *notice.Watcher, now time.Time) {
 	}
 }
 
-func (s *targetSet) watchName(p *target, path string, watcher *notice.Watcher) bool {
+func (s *targetSet) watchName(p *target, path string, watcher *filematch.Watcher) bool {
 	name, base := filepath.Split(path)
 	d := s.dirs[name]
 	if d == nil {
@@ -124,7 +123,7 @@ func (s *targetSet) watchName(p *target, path string, watcher *notice.Watcher) b
 }
 
 // remove removes a target, and the directories that have no other.
-func (s *targetSet) remove(p *target, watcher *notice.Watcher) {
+func (s *targetSet) remove(p *target, watcher *filematch.Watcher) {
 	delete(s.byPath, p.path)
 	for _, path := range p.names {
 		name, base := filepath.Split(path)

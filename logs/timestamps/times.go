@@ -1,8 +1,9 @@
-// Package timestamps parses the timestamps of log lines in the formats of stage.timestamp: a name such
-// as RFC3339 or UnixMs, or a layout of package time.
+// Package timestamps parses the timestamps of log lines, completes those without a year, and makes
+// equal ones distinct. The formats are those of stage.timestamp: a name such as RFC3339 or UnixMs, or
+// a layout of package time.
 //
 // A time without a zone is in the location of the format, or else in UTC. One without a
-// year is in the past twelve months; see package yearless. One without a date is the one
+// year is in the past twelve months; see package timestamps. One without a date is the one
 // closest to now.
 package timestamps
 
@@ -14,8 +15,6 @@ import (
 	"strings"
 	"time"
 	_ "time/tzdata" // for images that contain only the binary
-
-	"github.com/divvy-collector/divvy/logs/timestamps/yearless"
 )
 
 // A Format parses timestamps. It is safe for concurrent use.
@@ -41,8 +40,8 @@ var layouts = map[string]string{
 	"RFC3339Nano": time.RFC3339Nano,
 }
 
-// New returns the format with a name or layout. location names a time zone; "" is none.
-func New(format, location string) (*Format, error) {
+// NewFormat returns the format with a name or layout. location names a time zone; "" is none.
+func NewFormat(format, location string) (*Format, error) {
 	if format == "" {
 		return nil, errors.New("format is empty: " +
 			"use a name such as RFC3339 or Unix, or a layout such as 2006-01-02 15:04:05")
@@ -124,8 +123,8 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	} else if f.yearless {
 		// A date some hours ahead comes from a wrong clock or zone. Receivers would reject
 		// it both in the future and in the previous year.
-		t = yearless.Complete(t, t.Location(), now)
-		if t.Sub(now) > yearless.MaxSkew {
+		t = CompleteYear(t, t.Location(), now)
+		if t.Sub(now) > MaxSkew {
 			t = now
 		}
 	}

@@ -12,7 +12,7 @@ func TestFormats(t *testing.T) {
 	at := now
 	f := func(format, location, text, want string) {
 		t.Helper()
-		format0, err := New(format, location)
+		format0, err := NewFormat(format, location)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,15 +80,15 @@ func setLocalZone(t *testing.T, name string) {
 }
 
 func TestInvalidFormatsAreRejected(t *testing.T) {
-	if _, err := New("", ""); err == nil {
+	if _, err := NewFormat("", ""); err == nil {
 		t.Error("an empty format is accepted")
 	}
-	if _, err := New("RFC3339", "Mars/Base"); err == nil {
+	if _, err := NewFormat("RFC3339", "Mars/Base"); err == nil {
 		t.Error("Mars is accepted")
 	}
 	coarse := func(format string, want bool) {
 		t.Helper()
-		if f, err := New(format, ""); err != nil || f.Coarse() != want {
+		if f, err := NewFormat(format, ""); err != nil || f.Coarse() != want {
 			t.Errorf("%s: coarse %v, %v", format, !want, err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/vfs"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func (f *fleet) must(err error) {
@@ -43,7 +43,7 @@ func TestACleanStopContinuesItsRuns(t *testing.T) {
 // The first process leaves a total of 1, and the second raises it to 50. The pod has restarted when
 // the third begins with the files of the first, so the same run would fall.
 func TestARestoredBackupDoesNotContinueARun(t *testing.T) {
-	integration.RequireLinux(t, "the birth times of files")
+	testenv.RequireLinux(t, "the birth times of files")
 	copyFile := func(from, to string) error {
 		data, err := os.ReadFile(from)
 		if err != nil {

@@ -203,7 +203,7 @@ type forwardCounter struct{ ledger *accounting.Ledger }
 
 func (c forwardCounter) Count(samples int) { c.ledger.AddForwarded(accounting.Samples, samples, nil) }
 
-// Route implements rename.Router. Whether an input passes depends on its samples.
+// Route implements telemetry.RenameRouter. Whether an input passes depends on its samples.
 func (a *Aggregator) Route(h telemetry.Handle, visit func(telemetry.Sink, telemetry.Handle)) bool {
 	return h.Sink() != a.id && a.next.Route(h, visit)
 }

@@ -40,7 +40,7 @@ func (f *fleet) discover(n *testNode) *testTarget {
 	x.visit = scrapecache.Visit{
 		Rules:  &scrapecache.Rules{ValidationScheme: model.UTF8Validation, DefaultType: "text/plain"},
 		Target: &scrapecache.Target{Labels: labels.FromStrings("job", "shop", "pod", "x"), Key: 1, Interval: testInterval},
-		Memory: &scrapecache.Memory{},
+		Memory: &scrapecache.Cache{},
 		Check:  func() error { return nil },
 	}
 	x.moveTo(n)
@@ -53,7 +53,7 @@ func (x *testTarget) moveTo(n *testNode) {
 	x.relabel = relabel.New(relabel.Config{Next: x.next})
 
 	x.visit.Memory.Forget()
-	x.visit.Memory = &scrapecache.Memory{}
+	x.visit.Memory = &scrapecache.Cache{}
 	x.visit.Sink = x.relabel
 	x.visit.UnscrapedSince = time.Time{}
 }
@@ -78,7 +78,7 @@ func (x *testTarget) scrape(pages ...string) {
 			v.Err = errors.New(down)
 		}
 
-		if r := x.walk.Take(&v); !r.Kept || r.Err != v.Err || r.Damaged > 0 {
+		if r := x.walk.AppendPage(&v); !r.Kept || r.Err != v.Err || r.Damaged > 0 {
 			x.t.Fatalf("the result for %q is %+v", page, r)
 		}
 		x.wait(testInterval)

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/atomicfile"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/syncs"
@@ -27,7 +27,7 @@ type storage struct {
 	self         string
 	identifyFile func(name string) (string, error)
 
-	saving    lasting.Operation
+	saving    accounting.Operation
 	mayExist  bool
 	isFailing bool
 }
@@ -42,7 +42,7 @@ func newStorage(cfg *Config) storage {
 		self:         cfg.Self,
 		identifyFile: cfg.IdentifyFile,
 		mayExist:     cfg.FS != nil,
-		saving: lasting.Operation{
+		saving: accounting.Operation{
 			Conditions: cfg.Flow.Ledger().Conditions(),
 			Code:       condition.StorageFailing,
 			Endpoint:   name,

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 func TestTenantsAreNeverCombined(t *testing.T) {
@@ -19,7 +18,7 @@ func TestTenantsAreNeverCombined(t *testing.T) {
 			var b telemetry.Batch
 			for tenant, step := range map[string]int{"x": 1, "y": 100} {
 				for _, pod := range []string{"1", "2"} {
-					h := a.Resolve(labels.FromStrings("__name__", "c_total", tenancy.Label, tenant, "job", "shop", "pod", pod), nil)
+					h := a.Resolve(labels.FromStrings("__name__", "c_total", telemetry.TenantLabel, tenant, "job", "shop", "pod", pod), nil)
 					b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: time.Now().UnixMilli(), V: float64(step * round)})
 				}
 			}
@@ -29,7 +28,7 @@ func TestTenantsAreNeverCombined(t *testing.T) {
 
 		totals := map[string]float64{}
 		for _, p := range f.out.Points() {
-			_, rest, _ := strings.Cut(p.Series, tenancy.Label+`="`)
+			_, rest, _ := strings.Cut(p.Series, telemetry.TenantLabel+`="`)
 			tenant, _, _ := strings.Cut(rest, `"`)
 			totals[tenant] = p.V
 		}

@@ -137,7 +137,7 @@ func (s *Series) hasMetadata(md *telemetry.Metadata) bool {
 	return s.typ == md.Type && s.help == md.Help && s.unit == md.Unit
 }
 
-// EndSeries implements rename.Ender. A series has only one handle here.
+// EndSeries implements telemetry.RenameEnder. A series has only one handle here.
 func (s *Sink) EndSeries(markers *telemetry.Batch, _ map[telemetry.Handle]bool) error {
 	return s.Append(markers)
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // Path is where senders expect a Receiver.
@@ -315,7 +314,7 @@ func (r *Receiver) findMetadata(s *receiverState, item *series) *telemetry.Metad
 	case item.md != nil:
 		return item.md
 	default:
-		return r.families.lookup(item.labels.Get(tenancy.Label), item.labels.Get(model.MetricNameLabel))
+		return r.families.lookup(item.labels.Get(telemetry.TenantLabel), item.labels.Get(model.MetricNameLabel))
 	}
 }
 
@@ -329,7 +328,7 @@ func (r *Receiver) findTypeHint(item *series) *telemetry.Metadata {
 
 	name := item.labels.Get(model.MetricNameLabel)
 	if needsLookup && aggregation.HasCounterSuffix(name) {
-		md = r.families.lookup(item.labels.Get(tenancy.Label), name)
+		md = r.families.lookup(item.labels.Get(telemetry.TenantLabel), name)
 	}
 	if md == nil {
 		return nil

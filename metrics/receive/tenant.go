@@ -6,17 +6,17 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // readTenant returns the tenant of a request, or "" if it has none or Config.KeepTenant is off.
 func readTenant(cfg Config, req *http.Request) (string, error) {
-	tenant := req.Header.Get(tenancy.Header)
+	tenant := req.Header.Get(telemetry.TenantHeader)
 	if !cfg.KeepTenant || tenant == "" {
 		return "", nil
 	}
 
-	if err := tenancy.Validate(tenant); err != nil {
+	if err := telemetry.ValidateTenant(tenant); err != nil {
 		return "", statusErrorf(http.StatusBadRequest, "read header X-Scope-OrgID: %w", err)
 	}
 	return tenant, nil
@@ -32,13 +32,13 @@ func assignTenant(cfg Config, tenant string, list []series, reserved *memory.Res
 	var b *labels.Builder
 	for i := range list {
 		lset := list[i].labels
-		if tenant == "" && !lset.Has(tenancy.Label) {
+		if tenant == "" && !lset.Has(telemetry.TenantLabel) {
 			continue
 		}
 
 		if b == nil {
 			// The new labels replace the old ones, so only their growth counts.
-			growth := len(list) * (len(tenancy.Label) + len(tenant))
+			growth := len(list) * (len(telemetry.TenantLabel) + len(tenant))
 			if err := reserved.Grow(growth); err != nil {
 				return err
 			}
@@ -46,7 +46,7 @@ func assignTenant(cfg Config, tenant string, list []series, reserved *memory.Res
 		}
 
 		b.Reset(lset)
-		list[i].labels = b.Set(tenancy.Label, tenant).Labels()
+		list[i].labels = b.Set(telemetry.TenantLabel, tenant).Labels()
 	}
 	return nil
 }

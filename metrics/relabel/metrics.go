@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
+	"github.com/divvy-collector/divvy/base/accounting"
 )
 
 // metrics holds the metrics, under the names that existing dashboards use. The "cache" in these
@@ -21,7 +21,7 @@ type metrics struct {
 // newMetrics returns the metrics of r, registered unless registry is nil.
 func newMetrics(r *Rules, registry prometheus.Registerer) *metrics {
 	m := &metrics{}
-	counter := func(name, help string) prometheus.Counter { return ownmetrics.NewCounter(registry, name, help) }
+	counter := func(name, help string) prometheus.Counter { return accounting.NewCounter(registry, name, help) }
 
 	m.processed = counter("prometheus_relabel_metrics_processed", "Samples received, and each dropped series once.")
 	m.written = counter("prometheus_relabel_metrics_written", "Samples that were forwarded.")
@@ -41,7 +41,7 @@ func newMetrics(r *Rules, registry prometheus.Registerer) *metrics {
 		Name: "prometheus_relabel_cache_size",
 		Help: "Series whose labels are known.",
 	}, func() float64 { return float64(r.holds.countHolds()) })
-	ownmetrics.Register(registry, m.latency, size)
+	accounting.RegisterMetrics(registry, m.latency, size)
 	return m
 }
 

@@ -31,16 +31,15 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/enrich"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // Config holds the rules and the next sink.
 type Config struct {
-	Labels   *enrich.Index         // adds target labels to series, before the rules; may be nil
-	Rules    []*relabel.Config     // applied in order; valid
-	Next     telemetry.Sink        // nil: every series is dropped
-	Registry prometheus.Registerer // nil: no metrics; Update ignores it
+	Labels   *telemetry.EnrichIndex // adds target labels to series, before the rules; may be nil
+	Rules    []*relabel.Config      // applied in order; valid
+	Next     telemetry.Sink         // nil: every series is dropped
+	Registry prometheus.Registerer  // nil: no metrics; Update ignores it
 
 	// Live receives the labels of the series, and Flow counts the forwarded samples. Both may be
 	// nil; Update ignores them.
@@ -58,7 +57,7 @@ type Rules struct {
 	builders sync.Pool // of *labels.Builder
 
 	mu        sync.RWMutex
-	labels    *enrich.Index
+	labels    *telemetry.EnrichIndex
 	rules     ruleList
 	steps     *accounting.Steps // of rules
 	next      telemetry.Sink
@@ -261,7 +260,7 @@ func (r *Rules) invalidateHandles() {
 	r.epoch = telemetry.NextEpoch()
 }
 
-// Route implements rename.Router.
+// Route implements telemetry.RenameRouter.
 func (r *Rules) Route(h telemetry.Handle, visit func(telemetry.Sink, telemetry.Handle)) bool {
 	sink := r.holds.findIssuer(h)
 	if sink != nil {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/limit"
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 )
 
@@ -75,7 +74,7 @@ func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver
 	switch {
 	case o == deliver.Barred && q.DropBarred && !r.IsMisdirected():
 		return deliver.Rejected, 0
-	case isAmbiguous && limit.FindScope(r.Text) == limit.Series:
+	case isAmbiguous && deliver.FindLimitScope(r.Text) == deliver.SeriesLimit:
 		return classifyRejection(r, kind, errorPattern{Outcome: deliver.Refused, Blame: deliver.OfSeries})
 	case r.Status == http.StatusTooManyRequests && !q.Retry429:
 		return deliver.Rejected, 0
@@ -205,7 +204,7 @@ func countRejected(sent wire.Counts, r response) (rejected wire.Counts) {
 // matchErrorPattern returns the first pattern that text contains. An unknown text is attributed to
 // some of the samples, unless it matches requestErrorTexts.
 func matchErrorPattern(text string) errorPattern {
-	text = limit.RemoveQuotations(text)
+	text = deliver.RemoveQuotations(text)
 	for _, p := range errorPatterns {
 		if strings.Contains(text, p.text) {
 			return p

@@ -23,8 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/writer"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // Names of the two messages, for Endpoint.Message.
@@ -112,7 +112,7 @@ func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Timeout, 30*time.Second)
 	setDefault(&e.Message, Message1)
 	setDefault(&e.MaxTenants, 5000)
-	setDefault(&e.TenantHeader, tenancy.Header)
+	setDefault(&e.TenantHeader, telemetry.TenantHeader)
 	e.TenantHeader = http.CanonicalHeaderKey(e.TenantHeader) // the client compares names exactly
 	setDefault(&e.ClusterLabel, "cluster")
 	setDefault(&e.ReplicaLabel, "__replica__")
@@ -168,8 +168,8 @@ func (c Config) validateLabels() (errs []error) {
 			errs = append(errs, fmt.Errorf("external_labels must not have the name %q: use a label name in UTF-8", l.Name))
 		case !utf8.ValidString(l.Value):
 			errs = append(errs, fmt.Errorf("external_labels has a value that is not UTF-8: %q", l.Value))
-		case l.Name == tenancy.Label && l.Value != "":
-			if err := tenancy.Validate(l.Value); err != nil {
+		case l.Name == telemetry.TenantLabel && l.Value != "":
+			if err := telemetry.ValidateTenant(l.Value); err != nil {
 				errs = append(errs, fmt.Errorf("external_labels: %w", err))
 			}
 		}

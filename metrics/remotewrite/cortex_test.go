@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 var cortex = flag.String("cortex", "", "`path` of the Cortex binary, for tests against a real receiver")
@@ -68,8 +68,8 @@ func replaceFile(t *testing.T, name, text string) {
 
 // startCortex runs Cortex in dir until the test ends, and returns its URL.
 func startCortex(t *testing.T, dir string) string {
-	port := strconv.Itoa(testport.Reserve(t))
-	config := strings.NewReplacer("DIR", dir, "HTTP", port, "GRPC", strconv.Itoa(testport.Reserve(t))).Replace(cortexConfig)
+	port := strconv.Itoa(testnet.ReservePort(t))
+	config := strings.NewReplacer("DIR", dir, "HTTP", port, "GRPC", strconv.Itoa(testnet.ReservePort(t))).Replace(cortexConfig)
 	replaceFile(t, filepath.Join(dir, "cortex.yaml"), config)
 	replaceFile(t, filepath.Join(dir, "limits.yaml"), cortexLimits)
 
@@ -109,7 +109,7 @@ func queryCortex(t *testing.T, base, tenant, query string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set(tenancy.Header, tenant)
+	req.Header.Set(telemetry.TenantHeader, tenant)
 
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {

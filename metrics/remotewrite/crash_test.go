@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/vfs"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
@@ -156,7 +156,7 @@ func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
 			}
 			return nil
 		})
-		ctx := retrying.WithSender(t.Context())
+		ctx := telemetry.WithSender(t.Context())
 		g.appendSamples(1, 0, 1)
 		if g.Flush(ctx) != nil {
 			t.Error("Flush fails although the receiver has the sample")

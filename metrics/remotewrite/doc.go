@@ -9,7 +9,7 @@
 //
 //	Resolve ─► table of series        once per series and generation of rules
 //	Append  ─► block of a lane        per sample: copy its labels, append the value
-//	commit  ─► queue.Log              every 250 ms, CommitSoon or Flush
+//	commit  ─► queue.Queue              every 250 ms, CommitSoon or Flush
 //	dispatch ─► lanes ─► HTTP         one request at a time per lane
 //
 // The batch's key selects the lane, so a series stays in one lane and its samples stay in order.

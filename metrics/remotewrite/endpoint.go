@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/syncs"
-	"github.com/divvy-collector/divvy/base/syncs/atomictime"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/writer"
@@ -41,7 +40,7 @@ type endpoint struct {
 	failures        *failureTracker
 	replicas        replicaDetector
 	births          *writer.BirthLog
-	rejectionLogged atomictime.Time
+	rejectionLogged syncs.AtomicTime
 
 	dataPending chan struct{} // signals that there is data to commit
 	commitNow   chan struct{} // signals that the commit should not wait

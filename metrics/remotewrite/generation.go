@@ -9,7 +9,6 @@ import (
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // A generation is one version of the rules, with the series resolved under it. A rule change starts
@@ -137,12 +136,12 @@ func (g *generation) observeNewSeries(variants []telemetry.Labels, tenants []str
 // result is nil if no variant has a tenant.
 func removeTenantLabels(variants []telemetry.Labels) (tenants []string) {
 	for i, lset := range variants {
-		name := lset.Get(tenancy.Label)
+		name := lset.Get(telemetry.TenantLabel)
 		if name == "" {
 			continue
 		}
 
-		variants[i] = labels.NewBuilder(lset).Del(tenancy.Label).Labels()
+		variants[i] = labels.NewBuilder(lset).Del(telemetry.TenantLabel).Labels()
 		if variants[i].IsEmpty() {
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// EndSeries implements rename.Ender. A series has another handle in each generation, and new rules may change
+// EndSeries implements telemetry.RenameEnder. A series has another handle in each generation, and new rules may change
 // its labels at only some endpoints.
 func (w *Writer) EndSeries(markers *telemetry.Batch, current map[telemetry.Handle]bool) error {
 	st := w.state.Load()

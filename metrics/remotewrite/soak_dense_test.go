@@ -20,7 +20,7 @@ import (
 // Up to half the series of each target are rejected, at random, by a receiver that then stores none of
 // the request. It also has outages, and the process is killed about twice a minute.
 func TestDenseRejectionsWithOutagesAndKillsLoseNoSamples(t *testing.T) {
-	testenv.Require(t)
+	testenv.RequireLong(t)
 
 	for seed := range cmp.Or(*soakSeeds, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 const (
@@ -52,7 +51,7 @@ func (t *tenantBlocks) admit(name []byte, limit int) (entry *tenantEntry, reason
 	case entry != nil:
 		entry.idleMinutes = 0
 		return entry, ""
-	case tenancy.Validate(string(name)) != nil:
+	case telemetry.ValidateTenant(string(name)) != nil:
 		return nil, invalidTenant
 	case len(t.byName) >= limit:
 		return nil, tooManyTenants
@@ -66,10 +65,10 @@ func (t *tenantBlocks) admit(name []byte, limit int) (entry *tenantEntry, reason
 // describeRefusal returns the message for a reason of admit.
 func describeRefusal(reason, tenant string, limit int) string {
 	if reason == invalidTenant {
-		return fmt.Sprintf("samples are dropped because of their label %s: %v", tenancy.Label, tenancy.Validate(tenant))
+		return fmt.Sprintf("samples are dropped because of their label %s: %v", telemetry.TenantLabel, telemetry.ValidateTenant(tenant))
 	}
 	return fmt.Sprintf("samples of new tenants such as %q are dropped, because max_tenants is %d: "+
-		"raise it, or check the rules that set %s", tenant, limit, tenancy.Label)
+		"raise it, or check the rules that set %s", tenant, limit, telemetry.TenantLabel)
 }
 
 // expire removes the tenants that have been idle for tenantTTL. It must be called once a minute.

@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // A tenantStore is a receiver's handler that stores the points of each tenant.
@@ -45,7 +44,7 @@ func newTenantStore(r *receiver) *tenantStore {
 }
 
 func (s *tenantStore) handle(w http.ResponseWriter, r request) bool {
-	tenant := strings.Join(r.header.Values(tenancy.Header), ",")
+	tenant := strings.Join(r.header.Values(telemetry.TenantHeader), ",")
 	s.mu.Lock()
 	faults := []tenantFault{s.faults[everyTenant], s.faults[tenant]}
 	s.mu.Unlock()
@@ -93,7 +92,7 @@ func failWith(code int, header ...string) tenantFault {
 }
 
 func withTenant(tenant string, lset labels.Labels) labels.Labels {
-	return labels.NewBuilder(lset).Set(tenancy.Label, tenant).Labels()
+	return labels.NewBuilder(lset).Set(telemetry.TenantLabel, tenant).Labels()
 }
 
 // appendRound appends a sample with timestamp n to some series of each tenant. All tenants have the
@@ -122,7 +121,7 @@ func (s *tenantStore) check(t *testing.T, series, rounds int, tenants ...string)
 		checkInOrder(t, points, series, rounds)
 
 		for _, p := range points {
-			if p.V != float64(len(tenant)) || strings.Contains(p.Series, tenancy.Label) {
+			if p.V != float64(len(tenant)) || strings.Contains(p.Series, telemetry.TenantLabel) {
 				t.Fatalf("tenant %q has %s %v", tenant, p.Series, p.V)
 			}
 		}

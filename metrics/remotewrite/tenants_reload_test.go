@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 func (r *rig) updateEndpoints(list ...Endpoint) {
@@ -23,7 +23,7 @@ func (r *rig) updateEndpoints(list ...Endpoint) {
 func TestABacklogKeepsItsTenantWhenTheRuleIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rule := relabel.DefaultRelabelConfig
-		rule.TargetLabel = tenancy.Label
+		rule.TargetLabel = telemetry.TenantLabel
 		rule.Replacement = "a"
 		rule.NameValidationScheme = model.UTF8Validation
 

@@ -26,7 +26,6 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 func TestEveryItemGoesToItsTenant(t *testing.T) {
@@ -126,12 +125,12 @@ func TestRulesAndExternalLabelsSelectTheTenantOfEachEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rule := relabel.DefaultRelabelConfig
 		rule.SourceLabels = model.LabelNames{"n"}
-		rule.TargetLabel = tenancy.Label
+		rule.TargetLabel = telemetry.TenantLabel
 		rule.Replacement = "n$1"
 		rule.NameValidationScheme = model.UTF8Validation
 
 		g := newRig(t, func(c *Config) {
-			c.ExternalLabels = labels.FromStrings(tenancy.Label, "external")
+			c.ExternalLabels = labels.FromStrings(telemetry.TenantLabel, "external")
 			c.Endpoints = append(c.Endpoints, Endpoint{Name: "second", URL: c.Endpoints[0].URL, Rules: []*relabel.Config{&rule}})
 		})
 		store := newTenantStore(g.rcv)
@@ -252,7 +251,7 @@ func TestAnOutageGivesFewTenantsAQueue(t *testing.T) {
 
 		// The outage begins between the requests of one round.
 		store.setFault(everyTenant, func(w http.ResponseWriter, r request) bool {
-			if r.header.Get(tenancy.Header) != "last" {
+			if r.header.Get(telemetry.TenantHeader) != "last" {
 				return failWith(503)(w, r)
 			}
 			time.Sleep(time.Millisecond)

@@ -12,12 +12,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
@@ -77,7 +75,7 @@ func New(cfg Config) (*Writer, error) {
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
-	ownmetrics.Register(cfg.Registry, w.metrics.all...)
+	accounting.RegisterMetrics(cfg.Registry, w.metrics.all...)
 	return w, nil
 }
 
@@ -278,7 +276,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 	var errs []error
 	for _, e := range w.state.Load().endpoints {
 		err := e.commit(ctx)
-		if err == nil && retrying.HasSender(ctx) {
+		if err == nil && telemetry.HasSender(ctx) {
 			err = e.WaitDurable(ctx)
 		}
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 
@@ -33,7 +33,7 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return fetch.Page{}, tlsclient.ExplainAlert(err)
+		return fetch.Page{}, http1.ExplainAlert(err)
 	}
 	defer resp.Body.Close()
 

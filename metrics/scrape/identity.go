@@ -16,12 +16,9 @@ import (
 
 	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
 	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/scrapeurl"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // Labels of a target that control how its histograms are ingested.
@@ -49,7 +46,7 @@ type identity struct {
 	uri         string           // path and query; set with addr
 	hasHostname bool             // the address is a name, which may resolve differently later
 
-	keepsLastPage bool // see lastpage.Label
+	keepsLastPage bool // see LastPageLabel
 }
 
 // findOwner returns the node that serves a slot of the target according to view.
@@ -202,7 +199,7 @@ func setDefault(lb *labels.Builder, name, val string) {
 
 // targetURL builds the URL to scrape.
 func targetURL(lb *labels.Builder, configured url.Values) string {
-	path, params := scrapeurl.Split(lb.Get(model.MetricsPathLabel), configured, lb.Range)
+	path, params := telemetry.SplitScrapeURL(lb.Get(model.MetricsPathLabel), configured, lb.Range)
 	u := url.URL{
 		Scheme:   lb.Get(model.SchemeLabel),
 		Host:     lb.Get(model.AddressLabel),
@@ -291,7 +288,7 @@ func (id *identity) readFlags(lb *labels.Builder) error {
 	id.NHCB = read(nhcbLabel)
 	id.Classic = read(classicLabel)
 	id.Native = read(nativeLabel)
-	id.keepsLastPage = lb.Get(lastpage.Label) == "true"
+	id.keepsLastPage = lb.Get(LastPageLabel) == "true"
 	return errors.Join(errs...)
 }
 
@@ -302,7 +299,7 @@ func publicLabels(lb *labels.Builder) (telemetry.Labels, error) {
 	lb.Reset(labels.EmptyLabels())
 
 	err := all.Validate(func(l labels.Label) error {
-		if !strings.HasPrefix(l.Name, model.ReservedLabelPrefix) || l.Name == tenancy.Label {
+		if !strings.HasPrefix(l.Name, model.ReservedLabelPrefix) || l.Name == telemetry.TenantLabel {
 			lb.Set(l.Name, l.Value)
 		}
 		return validateValue(l)

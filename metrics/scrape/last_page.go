@@ -7,13 +7,12 @@ import (
 	"github.com/divvy-collector/divvy/cluster/handover"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
 	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // A series that ends between the last scrape of one owner and the first scrape of the next is
-// missed by both. So the old owner of a target with lastpage.Label sends its last page in a Copied
+// missed by both. So the old owner of a target with LastPageLabel sends its last page in a Copied
 // message, together with Given. The recipient keeps the page until one of these events:
 //
 //	it scrapes the target          it marks the series that its own page lacks
@@ -27,13 +26,13 @@ const maxPageAge = 5 * time.Minute
 
 // A keptPage is the last page that this node has scraped from a target.
 type keptPage struct {
-	page lastpage.Page // nil: there is none
-	at   time.Time     // the timestamp of its samples
+	page encodedPage // nil: there is none
+	at   time.Time   // the timestamp of its samples
 }
 
 // A receivedPage is a previous owner's page that has not been compared yet.
 type receivedPage struct {
-	page    lastpage.Page
+	page    encodedPage
 	movedAt time.Time // the first slot that its node did not own
 	checkAt time.Time // the next slot
 }
@@ -42,12 +41,12 @@ type receivedPage struct {
 func (j *job) keepPage(v *scrapecache.Visit) {
 	canMove := j.set.cfg.SendMessage != nil && j.id.localNode == ""
 	if j.id.keepsLastPage && canMove && v.Page.Encoding == fetch.Plain {
-		j.lastPage = keptPage{lastpage.Encode(v.Page.Body), v.Time}
+		j.lastPage = keptPage{encodeLastPage(v.Page.Body), v.Time}
 	}
 }
 
 // sendPageLocked sends a page, if there is one, to another node. The caller must hold poolMu.
-func (h *handovers) sendPageLocked(t *target, node string, page lastpage.Page, movedAt time.Time) {
+func (h *handovers) sendPageLocked(t *target, node string, page encodedPage, movedAt time.Time) {
 	if page != nil && len(page) < handover.MaxState {
 		h.outbox.Send(node, handover.Message{Kind: handover.Copied, Key: t.id.key, Slot: movedAt, State: page})
 	}
@@ -114,7 +113,7 @@ func (h *handovers) checkPageLocked(t *target) {
 
 // markPageLocked completes req with the series that the received page of t has and current lacks,
 // and marks them. The caller must hold poolMu.
-func (h *handovers) markPageLocked(t *target, current lastpage.Page, req staleRequest) {
+func (h *handovers) markPageLocked(t *target, current encodedPage, req staleRequest) {
 	previous := h.pages[t].page
 	delete(h.pages, t)
 
@@ -130,19 +129,19 @@ func (h *handovers) markPageLocked(t *target, current lastpage.Page, req staleRe
 }
 
 // cacheEndedSeries fills the scrape cache of req.t as a scrape would, but appends no samples.
-func (h *handovers) cacheEndedSeries(req staleRequest, previous, current lastpage.Page) error {
+func (h *handovers) cacheEndedSeries(req staleRequest, previous, current encodedPage) error {
 	w := <-h.walks // also limits the number of uncompressed pages
 	defer func() { h.walks <- w }()
 
 	reservation := req.set.cfg.Memory.ReserveForScrape()
 	defer reservation.Release()
-	ended, err := lastpage.ListEnded(previous, current, &reservation)
+	ended, err := listEndedSeries(previous, current, &reservation)
 	if err != nil {
 		return err
 	}
 
 	sink := &mutedSink{Sink: h.sink(), isMuted: true}
-	result := w.Take(&scrapecache.Visit{
+	result := w.AppendPage(&scrapecache.Visit{
 		Rules:      &req.set.cfg.Rules,
 		Generation: req.set.generation,
 		Target:     &req.id.Target,

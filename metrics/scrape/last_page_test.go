@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/metrics/scrape/lastpage"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -21,7 +20,7 @@ func runWithLastPages(t *testing.T, f func(c *testCluster, targets []telemetry.T
 		var targets []telemetry.Target
 		for i := range 40 {
 			host := fmt.Sprintf("h%d:80", i)
-			targets = append(targets, labels.FromStrings("__address__", host, lastpage.Label, "true"))
+			targets = append(targets, labels.FromStrings("__address__", host, LastPageLabel, "true"))
 
 			var scrapes atomic.Int64
 			c.serve(host, func(w http.ResponseWriter, _ *http.Request) {

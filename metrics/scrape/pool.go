@@ -139,7 +139,7 @@ func (p *Pool) Update(cfg Config) error {
 	return nil
 }
 
-// SetSink replaces the sink for future scrapes. Only renamed series are marked stale: see package rename.
+// SetSink replaces the sink for future scrapes. Only renamed series are marked stale: see package telemetry.
 func (p *Pool) SetSink(s telemetry.Sink) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

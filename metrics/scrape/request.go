@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
@@ -119,7 +119,7 @@ func (s *scraper) handleResponse(j *job, pg fetch.Page, err error) {
 	}
 
 	switch {
-	case errors.Is(err, fetch.ErrUnusual), errors.Is(err, tlsclient.ErrHandshake):
+	case errors.Is(err, fetch.ErrUnusual), errors.Is(err, http1.ErrHandshake):
 		s.retryWithNetHTTP(j)
 	case len(pg.Body) > inlineBytes:
 		large := pg // only this copy moves to the heap

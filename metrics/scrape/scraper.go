@@ -109,7 +109,7 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
 
 	var r scrapecache.Result
 	panicErr := s.tasks.Supervisor().Call(func() error {
-		r = w.Take(&visit)
+		r = w.AppendPage(&visit)
 		return nil
 	})
 	if panicErr != nil {
@@ -117,7 +117,7 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
 		w = scrapecache.New(s.commons.seed)
 		visit.Page = fetch.Page{}
 		visit.Err = panicErr
-		r = w.Take(&visit)
+		r = w.AppendPage(&visit)
 	}
 
 	if memory.IsExhausted(r.Err) {

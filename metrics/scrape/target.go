@@ -42,7 +42,7 @@ type target struct {
 	taskEndedAt atomic.Int64 // end of the latest task, Unix ns; the task has appended its samples by then
 
 	mu    sync.Mutex // held while a page is processed; guards cache
-	cache scrapecache.Memory
+	cache scrapecache.Cache
 
 	fingerprints atomic.Pointer[[]duplicates.Fingerprint] // see loadFingerprints
 

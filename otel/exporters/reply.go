@@ -18,7 +18,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/congestion"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/instrument"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -55,7 +54,7 @@ func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropp
 func newNetworkReply(err error) otel.Reply {
 	r := newReply(deliver.Failed, "network", err)
 	r.Unheard = true
-	r.TimedOut = congestion.IsTimeout(err)
+	r.TimedOut = deliver.IsTimeout(err)
 	r.Failure.Detail = condition.Summarise(err)
 	return r
 }

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -138,7 +138,7 @@ func classifyGRPCError(err error) deliver.Answer {
 	case containsAny(s.Message(), "http2: frame too large"): // the client has read "HTTP/1.1" as a frame header
 		a.Text += ": use otelcol.exporter.otlphttp, or a gRPC port"
 	case containsAny(s.Message(), "remote error: tls: handshake failure"):
-		a.Text += tlsclient.SuitesRemedy
+		a.Text += http1.SuitesRemedy
 	}
 
 	a.Failure.Detail = a.Text

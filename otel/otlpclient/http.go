@@ -21,7 +21,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/otel"
@@ -79,7 +79,7 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 			e.renewal.RecordFailure()
 		}
 		if err != nil {
-			err = explainTimeout(tlsclient.ExplainAlert(err), time.Since(start), e.cfg.ClientConfig.Timeout)
+			err = explainTimeout(http1.ExplainAlert(err), time.Since(start), e.cfg.ClientConfig.Timeout)
 			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), partialSuccess{}
 		}
 		defer resp.Body.Close()

@@ -17,7 +17,7 @@ import (
 	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/receiver"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/logs/filematch"
@@ -80,7 +80,7 @@ func (r *fileReceiver) Start(ctx context.Context, host component.Host) error {
 
 	ctx, r.cancel = context.WithCancel(ctx)
 	r.checking.Attach(ctx)
-	r.checking.Go(func() { lasting.Poll(ctx, condition.InputUnreadable, r.listUnreadable, nil) })
+	r.checking.Go(func() { accounting.PollFaults(ctx, condition.InputUnreadable, r.listUnreadable, nil) })
 	return nil
 }
 

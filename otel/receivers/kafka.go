@@ -32,8 +32,8 @@ import (
 	"github.com/divvy-collector/divvy/logs/kafka"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/otlpjson"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
 )
 
 // Kafka returns the factory of a receiver with one consumer for each signal. Unlike the Collector's,
@@ -170,7 +170,7 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 		},
 	}
 
-	ctx, cancel := context.WithCancel(retrying.WithSender(ctx))
+	ctx, cancel := context.WithCancel(telemetry.WithSender(ctx))
 	running := supervise.NewGroup(ctx)
 	running.Go(func() { kafka.Consume(ctx, cfg) })
 

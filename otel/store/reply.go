@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/limit"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/otel/store/record"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -79,10 +78,10 @@ func narrowLimit(r Reply) Reply {
 		return r
 	}
 
-	switch limit.FindScope(r.Text) {
-	case limit.StreamRate:
+	switch deliver.FindLimitScope(r.Text) {
+	case deliver.StreamRateLimit:
 		r.Limited = 1 // a request is not divided into streams, so any number stands for it
-	case limit.Series:
+	case deliver.SeriesLimit:
 		r.Answer = deliver.Answer{Outcome: deliver.Rejected, Code: r.Code, Text: r.Text, Failure: r.Failure}
 		r.Stored = StoredValid
 		r.Rejected = 1 // a lower bound, since the response names one series

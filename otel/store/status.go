@@ -103,7 +103,7 @@ func (s *Set) Opened() bool {
 // Health returns the error that blocks delivery, or nil, and the time since which that state holds.
 func (s *Set) Health() (since time.Time, err error) {
 	for _, q := range s.listQueues() {
-		at, side, reason := q.endpoint.Trouble()
+		at, side, reason := q.endpoint.Fault()
 		switch {
 		case reason == nil && at.After(since):
 			since = at

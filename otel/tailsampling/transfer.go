@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/base/decodesize"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 const requestTimeout = 5 * time.Second
@@ -55,7 +55,7 @@ func (s *Sampler) receiveSpans(ctx context.Context, body []byte, input consumer.
 	}
 
 	count := spans.SpanCount()
-	if err := input(retrying.WithSender(ctx), spans); err != nil {
+	if err := input(telemetry.WithSender(ctx), spans); err != nil {
 		return err
 	}
 	s.receivedSpans.Add(float64(count))

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver/writer"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -19,7 +19,7 @@ import (
 // A Kind describes the files of a component type.
 type Kind struct {
 	Data    string // the type of its items: a constant of package live
-	Traits  trait.Set
+	Traits  component.Traits
 	IsCache bool // all its files can be fetched again
 
 	isLoop bool // a foreach block or one of its items
@@ -148,7 +148,7 @@ func (l leftover) isDerived(file os.FileInfo) bool {
 	switch {
 	case l.kind.IsCache:
 		return true
-	case l.kind.Traits.Has(trait.StoresState):
+	case l.kind.Traits.Has(component.StoresState):
 		return name == "state"
 	case l.kind.isLoop:
 		isItemLink := file.Mode().Type() == os.ModeSymlink && strings.HasPrefix(name, itemPrefix)
@@ -159,5 +159,5 @@ func (l leftover) isDerived(file os.FileInfo) bool {
 
 // mayHaveQueues is false for the types whose files can have any name, such as that of a queue's cursor.
 func (l leftover) mayHaveQueues() bool {
-	return !l.kind.IsCache && !l.kind.Traits.Has(trait.StoresPositions)
+	return !l.kind.IsCache && !l.kind.Traits.Has(component.StoresPositions)
 }

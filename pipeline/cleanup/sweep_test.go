@@ -14,7 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver/queue"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -31,7 +31,7 @@ func newStorage(t *testing.T) *storage {
 		Dir: t.TempDir(),
 		Kinds: map[string]Kind{
 			"loki.write":            {Data: live.Logs},
-			"loki.source.file":      {Data: live.Logs, Traits: trait.StoresPositions},
+			"loki.source.file":      {Data: live.Logs, Traits: component.StoresPositions},
 			"otelcol.exporter.otlp": {Data: live.OpenTelemetry},
 			"import.git":            {IsCache: true},
 		},
@@ -55,7 +55,7 @@ func (s *storage) addFile(name string) {
 }
 
 // openQueue returns a queue with one delivered record, and the given undelivered items.
-func (s *storage) openQueue(name string, items uint32) *queue.Log {
+func (s *storage) openQueue(name string, items uint32) *queue.Queue {
 	q, err := queue.Open(queue.Config{FS: vfs.OS(), Dir: s.path(name), SyncEvery: -1})
 	s.check(err, q.Append(queue.Record{Items: 100, Payload: []byte("x")}))
 

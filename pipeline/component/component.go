@@ -34,9 +34,7 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/cluster/schedule"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -68,7 +66,9 @@ type (
 	Primer interface{ Primed() bool }
 
 	// A SharedDiscoverer may watch only the pods that this node needs. Otherwise its status is zero.
-	SharedDiscoverer interface{ SharingStatus() hostshare.Status }
+	SharedDiscoverer interface {
+		SharingStatus() owner.SharingStatus
+	}
 
 	// A Listener opens ports. The process is not ready before HasStarted has returned true, which
 	// it does after the first attempt to open each port, even a failed one.
@@ -128,7 +128,7 @@ type Env struct {
 
 	// Sharing provides shared discovery with the pods that this node needs. It is nil without a
 	// cluster.
-	Sharing *hostshare.Node
+	Sharing *owner.HostWatcher
 
 	// SendMessage sends a message to the instance with the same ID on another node: see
 	// MessageReceiver. It does not block, and the message may be lost. Without a cluster it is a
@@ -272,7 +272,7 @@ type Kind struct {
 	Data      string              // data type published to Env.Live: a constant of package live, or "" for none
 
 	Role   accounting.Role // its position on the way of items: see As
-	Traits trait.Set       // its other properties, such as the effects of renaming it
+	Traits Traits          // its other properties, such as the effects of renaming it
 
 	IsRemote   bool // its export is fetched, and its users wait for the first one
 	OpensPorts bool // its instances are Listeners
@@ -318,7 +318,7 @@ func Of[A, X any](name string, build func(Env, A) (Instance[A], error)) Kind {
 }
 
 // As returns a copy of k with the given role and additional traits. Every component type needs a role.
-func (k Kind) As(role accounting.Role, traits ...trait.Set) Kind {
+func (k Kind) As(role accounting.Role, traits ...Traits) Kind {
 	k.Role = role
 	for _, t := range traits {
 		k.Traits |= t

@@ -18,7 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/components/discovery/platforms/finders"
+	"github.com/divvy-collector/divvy/components/discovery/platforms"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/convert"
@@ -63,8 +63,8 @@ func decodeResult(r convert.Result, kind string) (flatValues, error) {
 		if len(ds) > 0 {
 			return nil, ds
 		}
-		if a, ok := arguments.(finders.Arguments); ok && kind != "discovery.consulagent" {
-			return flatten(finders.Source(a)), nil
+		if a, ok := arguments.(platforms.Arguments); ok && kind != "discovery.consulagent" {
+			return flatten(platforms.Source(a)), nil
 		}
 		return flatten(arguments), nil
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/pipeline/gitclone/gittest"
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 func newCopy(t *testing.T, url, revision string) *Copy {
@@ -32,7 +32,7 @@ func mustFetch(t *testing.T, c *Copy) {
 }
 
 func TestCopyFollowsABranch(t *testing.T) {
-	integration.Require(t, "Git")
+	testenv.RequireIntegration(t, "Git")
 	repo := gittest.New(t)
 	repo.Commit("file", "one")
 	c := newCopy(t, repo.URL, "HEAD")
@@ -52,7 +52,7 @@ func TestCopyFollowsABranch(t *testing.T) {
 }
 
 func TestARevisionIsATagABranchOrACommit(t *testing.T) {
-	integration.Require(t, "Git")
+	testenv.RequireIntegration(t, "Git")
 	repo := gittest.New(t)
 	first := repo.Commit("file", "one")
 	repo.Tag("v1")
@@ -75,7 +75,7 @@ func TestARevisionIsATagABranchOrACommit(t *testing.T) {
 }
 
 func TestFailedFetchKeepsPreviousVersion(t *testing.T) {
-	integration.Require(t, "Git")
+	testenv.RequireIntegration(t, "Git")
 	repo := gittest.New(t)
 	repo.Commit("file", "good")
 	c := newCopy(t, repo.URL, "main")

@@ -30,7 +30,7 @@ import (
 	collectorv1 "github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1"
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/condition"
 )
@@ -162,7 +162,7 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 		f.log.Error("cannot load the stored configuration from the remotecfg server", "err", err)
 	}
 
-	polling := lasting.Operation{
+	polling := accounting.Operation{
 		Conditions: &f.faults,
 		Code:       condition.InputUnreadable,
 		Endpoint:   serverName,

@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/limit"
 )
 
 // ingest422Retries is the minimum number of retries after status 422 from /ingest, which a server
@@ -18,7 +17,7 @@ const ingest422Retries = 10
 // the profile. Other server errors may be caused by the profile.
 func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries int) {
 	o = r.Outcome()
-	if r.Status/100 == 4 && limit.FindScope(r.Text) == limit.Series {
+	if r.Status/100 == 4 && deliver.FindLimitScope(r.Text) == deliver.SeriesLimit {
 		return deliver.Rejected, 0
 	}
 

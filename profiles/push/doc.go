@@ -5,7 +5,7 @@
 // writes it to the queue of every endpoint; once it returns, the profile survives a crash of the
 // process. Senders read the queue and advance its cursor when the server has responded.
 //
-//	Append ─► encode ─► queue.Log ─► dispatch ─► lanes ─► HTTP
+//	Append ─► encode ─► queue.Queue ─► dispatch ─► lanes ─► HTTP
 //
 // Each request carries one profile. If the server rejected one of several, all would have to be
 // resent, and the accepted ones would count twice. The series determines the lane, so that its

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/deliver/writer"
@@ -56,7 +55,7 @@ func New(cfg Config) (*Writer, error) {
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
-	ownmetrics.Register(cfg.Registry, w.metrics, w.metrics.latency)
+	accounting.RegisterMetrics(cfg.Registry, w.metrics, w.metrics.latency)
 	return w, nil
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/ownmetrics"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -57,7 +56,7 @@ func New(cfg Config) *Rules {
 	r := &Rules{live: cfg.Live, flow: cfg.Flow}
 	r.metrics = newMetrics(func() float64 { return float64(r.active.Load().cache.size()) })
 	r.Update(cfg)
-	ownmetrics.Register(cfg.Registry, r.metrics.all...)
+	accounting.RegisterMetrics(cfg.Registry, r.metrics.all...)
 	return r
 }
 

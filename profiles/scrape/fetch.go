@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/base/memory"
 )
 
@@ -29,7 +29,7 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 
 	resp, err := s.client.Do(req)
 	if outer, ok := errors.AsType[*url.Error](err); ok {
-		return nil, tlsclient.ExplainAlert(outer.Err) // the URL is displayed next to the error
+		return nil, http1.ExplainAlert(outer.Err) // the URL is displayed next to the error
 	}
 	if err != nil {
 		return nil, err

@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/scrapeurl"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -229,7 +228,7 @@ func newRequest(cfg *Config, all telemetry.Labels, t Type) *profileRequest {
 
 // targetURL builds the URL of a path. The seconds parameter is added unless it is already set.
 func targetURL(cfg *Config, all telemetry.Labels, path string, seconds int) string {
-	path, params := scrapeurl.Split(path, cfg.Params, all.Range)
+	path, params := telemetry.SplitScrapeURL(path, cfg.Params, all.Range)
 	if seconds > 0 && !params.Has(secondsParam) {
 		params.Set(secondsParam, strconv.Itoa(seconds))
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
@@ -201,7 +201,7 @@ func (p *Pool) syncTargetsLocked() {
 		})
 	}
 
-	p.set.cfg.Flow.Ledger().Conditions().Replace(condition.InputInvalid, lasting.Convert(invalid))
+	p.set.cfg.Flow.Ledger().Conditions().Replace(condition.InputInvalid, accounting.ConvertFaults(invalid))
 	p.clock.Set(entries)
 	p.updateDigestLocked(time.Now())
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/rename"
 )
 
 // A Receiver identifies a server and a tenant. The zero value stands for a pipeline that cannot be
@@ -69,7 +68,7 @@ func Trace(sink telemetry.Sink, h telemetry.Handle) (list []Fingerprint) {
 	switch sink := sink.(type) {
 	case Writer:
 		return sink.ListFingerprints(h)
-	case rename.Router:
+	case telemetry.RenameRouter:
 		isRouted := sink.Route(h, func(next telemetry.Sink, h telemetry.Handle) { list = append(list, Trace(next, h)...) })
 		if isRouted {
 			return list

@@ -57,9 +57,9 @@ var (
 	pure = []string{
 		"cluster/balance", "cluster/handover", "cluster/owner", "fleet/simulate",
 		"deliver/order", "cluster/ownership", "base/decodesize", "web/manual",
-		"editors/help", "editors/outline", "web/manual/refpage",
+		"editors/help", "editors/outline",
 		"metrics/aggregate/sharding", "metrics/aggregate/shard", "metrics/aggregate/wire",
-		"metrics/exposition", "metrics/scrape/scrapecache/inflate", "profiles/scrape/pprofdelta",
+		"metrics/exposition", "profiles/scrape/pprofdelta",
 	}
 	impure = []string{"context", "log/slog", "net", "net/http", "os", "sync"}
 )

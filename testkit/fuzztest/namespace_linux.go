@@ -8,13 +8,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // StartNetworkNamespace returns a function that calls its argument in a new network namespace.
 // That has only a loopback interface, so its packets reach no other socket of the machine.
 func StartNetworkNamespace(t testing.TB) (run func(func())) {
-	integration.Require(t, "root and a network namespace")
+	testenv.RequireIntegration(t, "root and a network namespace")
 	calls, results := make(chan func()), make(chan error)
 	var running sync.WaitGroup
 	running.Go(func() {

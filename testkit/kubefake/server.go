@@ -1,5 +1,5 @@
-// Package kubefake is an in-memory fake of the Kubernetes API server, for fast tests of informers.
-// It serves lists, watches and single objects.
+// Package kubefake has in-memory fakes of the Kubernetes API server and of a kubelet, for fast tests.
+// The Server serves lists, watches and single objects.
 //
 // A test adds objects with Set. It can deny access to a resource (Deny), simulate an outage, expire
 // resource versions (Expire), and count requests.

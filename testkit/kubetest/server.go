@@ -22,8 +22,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 const (
@@ -51,12 +51,12 @@ func Start(t testing.TB) *Server {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")
 	}
-	integration.Require(t, "a Kubernetes API server from make and micromamba")
+	testenv.RequireIntegration(t, "a Kubernetes API server from make and micromamba")
 	s := &Server{t: t, bin: buildPrograms(t), dir: t.TempDir()}
 	s.writeKeys()
 	s.startEtcd()
 	t.Cleanup(func() { s.etcd.kill() })
-	s.port = strconv.Itoa(testport.Reserve(t))
+	s.port = strconv.Itoa(testnet.ReservePort(t))
 	s.startAPIServer()
 	t.Cleanup(s.Stop)
 	s.waitUntilReady()
@@ -97,8 +97,8 @@ func (s *Server) writeFile(name string, text []byte) {
 // startEtcd starts etcd without fsync, because its data need not survive a crash of the machine.
 func (s *Server) startEtcd() {
 	s.t.Helper()
-	s.etcdURL = "http://" + testport.ReserveAddr(s.t)
-	peers := "http://" + testport.ReserveAddr(s.t)
+	s.etcdURL = "http://" + testnet.ReserveAddr(s.t)
+	peers := "http://" + testnet.ReserveAddr(s.t)
 	s.etcd = startProcess(s.t, s.path("etcd.log"), filepath.Join(s.bin, "etcd"),
 		"--data-dir="+s.path("etcd"), "--unsafe-no-fsync", "--log-level=warn",
 		"--listen-client-urls="+s.etcdURL, "--advertise-client-urls="+s.etcdURL,

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 const indexIntro = "# Reference\n\n" +
@@ -22,7 +22,7 @@ type Index struct {
 
 // Add lists a page, with the first sentence of its text.
 func (i *Index) Add(name, page string) {
-	row := fmt.Sprintf("| %s | %s |\n", formatPageLink(name), refpage.Parse(page).Summarise())
+	row := fmt.Sprintf("| %s | %s |\n", formatPageLink(name), manual.ParseReference(page).Summarise())
 
 	namespace, _, isComponent := strings.Cut(name, ".")
 	if !isComponent {

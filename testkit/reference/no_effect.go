@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 var anyMarker = regexp.MustCompile(`(?i)\b(no|without( any)?) effect\b`)
 
 // A NoEffectList is the page of the arguments that divvy accepts but does not use: no-effect.md of
-// the reference. The other pages mark them: see package refpage.
+// the reference. The other pages mark them: see package manual.
 //
 // The arguments in a marked block or component need no reason. An argument that has no effect only in
 // combination with another one is described as "ignored", and is not listed.
@@ -40,7 +40,7 @@ type noEffectEntry struct {
 // Add lists the arguments that a page marks. It returns an error for each description that mentions
 // the lack of an effect in another form, because the list would miss it.
 func (l *NoEffectList) Add(name, page string) error {
-	prose := refpage.Parse(page)
+	prose := manual.ParseReference(page)
 	if reason := prose.ExplainInert(); reason != "" {
 		l.inertRows += fmt.Sprintf("| %s | %s |\n", formatPageLink(name), reason)
 		return nil

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/web/manual/refpage"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 // A Page documents a component type, or arguments that several types share.
@@ -33,16 +33,16 @@ type Page struct {
 // Update regenerates the page with the descriptions from old, and returns the names that lack a
 // description. Types in shared are shown as links to their own pages.
 func (p Page) Update(old string, shared map[reflect.Type]string) (text string, missing []string) {
-	w := pageWriter{shared: shared, old: refpage.Parse(old), defaults: p.Defaults}
+	w := pageWriter{shared: shared, old: manual.ParseReference(old), defaults: p.Defaults}
 	if w.old.Intro == "" {
 		w.old.Intro = "# " + p.Name
 		w.missing = append(w.missing, "introduction")
 	}
 
 	w.WriteString(w.old.Intro + "\n")
-	w.writeSection(refpage.ArgumentsHeading, p.Arguments)
+	w.writeSection(manual.ArgumentsHeading, p.Arguments)
 	if p.Exports != nil {
-		w.writeSection(refpage.ExportsHeading, p.Exports)
+		w.writeSection(manual.ExportsHeading, p.Exports)
 	}
 	return w.String(), w.missing
 }
@@ -50,7 +50,7 @@ func (p Page) Update(old string, shared map[reflect.Type]string) (text string, m
 type pageWriter struct {
 	strings.Builder
 	shared   map[reflect.Type]string
-	old      refpage.Page
+	old      manual.ReferencePage
 	defaults map[string]string
 	missing  []string
 }
@@ -75,7 +75,7 @@ func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 func (w *pageWriter) writeBlock(heading, path string, byParent map[string][]Argument) {
 	list := byParent[path]
 	text := ""
-	if heading == refpage.ArgumentsHeading {
+	if heading == manual.ArgumentsHeading {
 		text = w.old.BlockTexts[path]
 	}
 
@@ -89,7 +89,7 @@ func (w *pageWriter) writeBlock(heading, path string, byParent map[string][]Argu
 
 	for _, a := range list {
 		if a.Name == "" {
-			fmt.Fprintf(w, "\n%s %s.\n", refpage.SharedArgumentsPrefix, w.formatLink(a.Type))
+			fmt.Fprintf(w, "\n%s %s.\n", manual.SharedArgumentsPrefix, w.formatLink(a.Type))
 		}
 	}
 
@@ -122,11 +122,11 @@ func (w *pageWriter) writeTable(heading string, list []Argument) {
 }
 
 func (w *pageWriter) writeTableHeader(heading string) {
-	if heading == refpage.ExportsHeading {
-		w.WriteString("\n" + refpage.TableHeaderPrefix + " | meaning |\n|---|---|---|---|\n")
+	if heading == manual.ExportsHeading {
+		w.WriteString("\n" + manual.TableHeaderPrefix + " | meaning |\n|---|---|---|---|\n")
 		return
 	}
-	w.WriteString("\n" + refpage.TableHeaderPrefix + " default | meaning |\n|---|---|---|---|\n")
+	w.WriteString("\n" + manual.TableHeaderPrefix + " default | meaning |\n|---|---|---|---|\n")
 }
 
 func (w *pageWriter) formatLink(t reflect.Type) string {
@@ -137,7 +137,7 @@ func (w *pageWriter) formatLink(t reflect.Type) string {
 // formatType returns the type column for a.
 func (w *pageWriter) formatType(a Argument) string {
 	if !a.Block {
-		return refpage.TypeName(a.Type)
+		return manual.TypeName(a.Type)
 	}
 	text := "block"
 	if a.Type.Kind() == reflect.Slice {
@@ -153,7 +153,7 @@ func (w *pageWriter) formatType(a Argument) string {
 func (w *pageWriter) formatDefault(heading string, a Argument) string {
 	innermost := Argument{Parent: a.Parent[strings.LastIndex(a.Parent, " ")+1:], Name: a.Name}
 	switch {
-	case heading == refpage.ExportsHeading:
+	case heading == manual.ExportsHeading:
 		return ""
 	case a.Required:
 		return "required"

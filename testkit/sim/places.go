@@ -10,7 +10,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 )
 
@@ -70,7 +69,7 @@ func (w *World) assignLocation(cfg roster.Config) roster.Config {
 // podWatches is the discovery of one node.
 type podWatches struct {
 	shares   bool
-	selector hostshare.Selector
+	selector owner.HostSelector
 	listed   map[string]time.Time // when the list of each watched host arrives
 }
 
@@ -112,7 +111,7 @@ func (n *Node) chooseHosts() {
 	hosts := n.w.places.hosts
 	took := listAll
 	if n.pods.shares {
-		in := hostshare.Input{
+		in := owner.HostInput{
 			Self:   n.Name,
 			View:   n.roster.Preview(n.clock()),
 			Hosts:  slices.Values(hosts),

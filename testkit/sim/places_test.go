@@ -11,7 +11,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/balance"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
@@ -179,7 +178,7 @@ func TestAMillionTargetsAreDividedAmongThreeHundredNodes(t *testing.T) {
 	isListed := map[[2]string]bool{}
 	for _, m := range members {
 		count := 0
-		for _, host := range new(hostshare.Selector).Select(now, hostshare.Input{Self: m.Name, View: o.View, Hosts: slices.Values(hosts)}).Hosts {
+		for _, host := range new(owner.HostSelector).Select(now, owner.HostInput{Self: m.Name, View: o.View, Hosts: slices.Values(hosts)}).Hosts {
 			count, isListed[[2]string{m.Name, host}] = count+onHost[host], true
 		}
 		listed, most = listed+count, max(most, count)

@@ -1,6 +1,6 @@
-// Package testenv lets a test run in three sizes: short in make test, normal in make ci, and long in
-// make long. make long sets the environment variable DIVVY_LONG, and runs every package that calls
-// Pick or Require.
+// Package testenv decides which tests run, and in which size: short in make test, normal in make ci,
+// and long in make long. make long sets the environment variable DIVVY_LONG, and runs every package
+// that calls Pick or RequireLong.
 package testenv
 
 import (
@@ -27,8 +27,8 @@ func Pick[T any](quick, full T) T {
 	return quick
 }
 
-// Require skips a test outside make long. A shorter test of the same property must stay in make ci.
-func Require(t testing.TB) {
+// RequireLong skips a test outside make long. A shorter test of the same property must stay in make ci.
+func RequireLong(t testing.TB) {
 	t.Helper()
 	if Pick(true, false) {
 		t.Skip("runs in make long, or with DIVVY_LONG=1")

@@ -1,5 +1,6 @@
-// Package testnet is an in-memory network for tests in synctest bubbles. Connections have addresses
-// and no latency, and are refused if the address has no listener. The network can be partitioned.
+// Package testnet reserves ports for tests, and has an in-memory network for those in synctest
+// bubbles. Its connections have addresses and no latency, and are refused if the address has no
+// listener. The network can be partitioned.
 //
 // As with TCP, writes across a partition are lost without an error. Unlike TCP, a connection that
 // has lost bytes stays dead after the partition heals, and its user has to detect that.

@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -70,7 +70,7 @@ func (r Report) WriteText(w io.Writer) error {
 // describeExtent says how much was examined.
 func (s Section) describeExtent() string {
 	sum := s.sumJobs()
-	items := fmt.Sprintf("%d %s of %s", sum.Equal+sum.countUnequal(), s.Unit, words.Count(len(s.Jobs), "job"))
+	items := fmt.Sprintf("%d %s of %s", sum.Equal+sum.countUnequal(), s.Unit, humanize.CountOf(len(s.Jobs), "job"))
 	if s.IsSampled {
 		items = "a sample of " + items
 	}
@@ -79,7 +79,7 @@ func (s Section) describeExtent() string {
 	case s.HealthOnly > 0:
 		return fmt.Sprintf("Examined %s. For %d of %d targets, that is only their health and number of samples.", items, s.HealthOnly, s.Targets)
 	case s.Targets > 0:
-		return fmt.Sprintf("Examined %s and %s.", items, words.Count(s.Targets, "target"))
+		return fmt.Sprintf("Examined %s and %s.", items, humanize.CountOf(s.Targets, "target"))
 	}
 	return "Examined " + items + "."
 }

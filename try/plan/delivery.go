@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/try/rules"
 )
 
@@ -59,7 +58,7 @@ func (g graph) newLeg(source string, writer *Component, endpoint int) leg {
 	}
 
 	l.setsTenant = slices.ContainsFunc(l.listRules(), func(r placedRule) bool {
-		return r.Action == relabel.LabelMap || r.writes(tenancy.Label)
+		return r.Action == relabel.LabelMap || r.writes(telemetry.TenantLabel)
 	})
 	return l
 }
@@ -68,20 +67,20 @@ func (l leg) listRules() []placedRule { return slices.Concat(l.upstream, l.own) 
 
 // findTenant returns the tenant of a series. Nodes do not report it, so the rules derive it again.
 func (l leg) findTenant(series telemetry.Labels) string {
-	tenant := l.source.targetSettings[identifyTarget(series)].Get(tenancy.Label)
+	tenant := l.source.targetSettings[identifyTarget(series)].Get(telemetry.TenantLabel)
 	if !l.setsTenant {
 		return cmp.Or(tenant, l.writer.findTenant(l.endpoint))
 	}
 
 	apply := func(list []placedRule) {
 		for _, rule := range list {
-			b := labels.NewBuilder(series).Set(tenancy.Label, tenant)
+			b := labels.NewBuilder(series).Set(telemetry.TenantLabel, tenant)
 			relabel.ProcessBuilder(b, rule.Config)
-			tenant = b.Get(tenancy.Label)
+			tenant = b.Get(telemetry.TenantLabel)
 		}
 	}
 	apply(l.upstream)
-	tenant = cmp.Or(tenant, l.writer.External[tenancy.Label])
+	tenant = cmp.Or(tenant, l.writer.External[telemetry.TenantLabel])
 	apply(l.own)
 
 	if tenant == "" && l.endpoint < len(l.writer.Tenants) {
@@ -128,7 +127,7 @@ func (r router) buildDeliveries(o seriesOrigin, writer string) (list []delivery)
 
 	old, c := r.before[writer], rt.successor
 	external := slices.DeleteFunc(listKeys(old.External, c.External), func(name string) bool {
-		return old.External[name] == c.External[name] || name == tenancy.Label
+		return old.External[name] == c.External[name] || name == telemetry.TenantLabel
 	})
 
 	for endpoint, paths := range r.listPaths(rt, o.after) {

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // checkRules names the changes on a delivery that cannot be computed by applying new rules to the
@@ -35,9 +35,9 @@ func (p *Plan) checkRules(d delivery) {
 		switch {
 		case i >= len(d.after.upstream) && slices.ContainsFunc(d.external, rule.reads):
 			add(rule, "it reads a changed external label")
-		case at < 0 && rule.reads(tenancy.Label):
+		case at < 0 && rule.reads(telemetry.TenantLabel):
 			add(rule, "nodes do not report the tenant of each series")
-		case at < 0 && rule.writes(tenancy.Label) && slices.ContainsFunc(next[:i], rule.dependsOn):
+		case at < 0 && rule.writes(telemetry.TenantLabel) && slices.ContainsFunc(next[:i], rule.dependsOn):
 			add(rule, "it derives the tenant from the result of another rule")
 		case at >= 0 && !rule.hasSameInput(old, next):
 			add(rule, "other rules than now set its labels")

@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/configdiff"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/redact"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // A DestinationChange is an external label or a tenant that gets another value.
@@ -67,7 +67,7 @@ func readTenant(endpoint any) string {
 
 // findTenant returns the tenant at an endpoint of data that has none of its own.
 func (c *Component) findTenant(endpoint int) string {
-	tenant := c.External[tenancy.Label]
+	tenant := c.External[telemetry.TenantLabel]
 	if tenant == "" && endpoint < len(c.Tenants) {
 		return c.Tenants[endpoint]
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/base/configdiff"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // An edit is a changed argument. Unlike a configdiff.Change, it follows a renamed component, and
@@ -38,7 +38,7 @@ func findEdits(before, after graph, next Model) {
 		}
 
 		changesExports := slices.ContainsFunc(c.edits, func(e edit) bool { return e.isIn("rule", "targets") })
-		if changesExports && c.declared.Traits.Has(trait.HasRules) {
+		if changesExports && c.declared.Traits.Has(component.HasRules) {
 			relabelling = append(relabelling, c.ID)
 		}
 	}

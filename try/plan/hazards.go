@@ -5,14 +5,14 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // findLostPositions adds a hazard for each source of logs that is renamed. Its ID names its directory.
 func (p *Plan) findLostPositions(before graph) {
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		successor := p.findSuccessor(id)
-		if successor != "" && before[id].declared.Traits.Has(trait.StoresPositions) {
+		if successor != "" && before[id].declared.Traits.Has(component.StoresPositions) {
 			p.Hazards = append(p.Hazards, fmt.Sprintf("%s would not have the read positions of %s, so it would send "+
 				"their logs again, or skip lines if it starts at the end. Keep the old name.", successor, id))
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/try/sandbox"
 )
 
@@ -27,7 +27,7 @@ type output struct {
 }
 
 func (o output) findTenant(item sandbox.Item) string {
-	return cmp.Or(item.Stream.Get(tenancy.Label), o.tenant)
+	return cmp.Or(item.Stream.Get(telemetry.TenantLabel), o.tenant)
 }
 
 // compareItems follows each item, so that gained items do not hide lost ones.
@@ -124,7 +124,7 @@ func (o output) listStreams(external map[string]string) map[uint64]bool {
 			}
 		})
 
-		b.Set(tenancy.Label, o.findTenant(item))
+		b.Set(telemetry.TenantLabel, o.findTenant(item))
 		streams[b.Labels().Hash()] = true
 	}
 	return streams

@@ -9,7 +9,6 @@ import (
 
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/selector"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/try/queries"
 	"github.com/divvy-collector/divvy/try/rules"
@@ -146,7 +145,7 @@ func (p path) follow(series telemetry.Labels) (f fate) {
 
 // hasAddedLabel reports whether b has a label that series lacks, and that is sent.
 func hasAddedLabel(b *labels.Builder, series telemetry.Labels) (isAdded bool) {
-	b.Range(func(l labels.Label) { isAdded = isAdded || (!series.Has(l.Name) && l.Name != tenancy.Label) })
+	b.Range(func(l labels.Label) { isAdded = isAdded || (!series.Has(l.Name) && l.Name != telemetry.TenantLabel) })
 	return isAdded
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/configdiff"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -202,7 +202,7 @@ func (p *Plan) fillGaps(before, after graph) {
 		isInRoot := id == findRoot(id)
 		isWritten := p.hasChange(findRoot(id))
 		isSame := old != nil && old.Fingerprint == c.Fingerprint
-		discovers := c.fetches || c.declared.Traits.Has(trait.Discovers)
+		discovers := c.fetches || c.declared.Traits.Has(component.Discovers)
 		switch {
 		case isSame && isInRoot, isSame && !isWritten:
 		case c.isUnknown && strings.HasPrefix(c.Kind, "prometheus."):

@@ -29,7 +29,6 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -76,7 +75,7 @@ func (c *Config) makeExports(e pipeline.Evaluated, fetched Fetched) (exports any
 		return nil
 	}
 
-	if e.Arguments != nil && e.Kind.Traits.Has(trait.ExportsOnBuild) {
+	if e.Arguments != nil && e.Kind.Traits.Has(component.ExportsOnBuild) {
 		// A missing file leaves the exports empty.
 		_, _ = e.Kind.Build(newEnv(e.ID, &exports), e.Arguments)
 		return exports
@@ -120,7 +119,7 @@ func newEnv(id string, exports *any) component.Env {
 }
 
 // canRun reports whether a component type transforms data without the network.
-func canRun(k component.Kind) bool { return k.Traits.Has(trait.RunsOffline) }
+func canRun(k component.Kind) bool { return k.Traits.Has(component.RunsOffline) }
 
 // FindKind returns the component type with a name, whether or not c uses it. The result is zero if
 // there is none, or if c is nil.

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -25,11 +25,11 @@ func (c *Config) Explain(ctx context.Context, in Input) (lines []string, err err
 	first, err := c.findRunnable(in.Component)
 	switch traits := first.Kind.Traits; {
 	case err != nil:
-	case traits.Has(trait.HasStages):
+	case traits.Has(component.HasStages):
 		lines, err = c.explainStages(ctx, first, in)
-	case traits.Has(trait.HasRules):
+	case traits.Has(component.HasRules):
 		lines, err = explainRules(first, in)
-	case traits.Has(trait.HasStatements):
+	case traits.Has(component.HasStatements):
 		lines, err = c.explainStatements(ctx, first, in)
 	}
 

@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/try/rules"
 )
 
@@ -33,7 +32,7 @@ func addLabels(lset, common telemetry.Labels) telemetry.Labels {
 
 // addTargetLabels renames conflicting labels of a series, as a scrape without honor_labels does.
 func addTargetLabels(lset, target telemetry.Labels) telemetry.Labels {
-	lset = tenancy.RenameLabel(lset)
+	lset = telemetry.RenameTenantLabel(lset)
 	b := labels.NewBuilder(lset)
 	target.Range(func(l labels.Label) {
 		free := l.Name

@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -57,7 +56,7 @@ type Line struct {
 // CanReplay reports whether a replay runs the components of a type. It ends at all others.
 func CanReplay(k component.Kind) bool {
 	forwardsLinesOrOTLP := k.Data == live.Logs || k.Data == live.OpenTelemetry
-	return canRun(k) && forwardsLinesOrOTLP && !k.Traits.Has(trait.ConvertsSamples)
+	return canRun(k) && forwardsLinesOrOTLP && !k.Traits.Has(component.ConvertsSamples)
 }
 
 // ListReceivers returns the IDs of the components in an argument of a source, such as output.traces.

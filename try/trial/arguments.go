@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/try/rules"
 	"github.com/divvy-collector/divvy/try/sandbox"
@@ -93,7 +92,7 @@ func containsPlaceholder(v reflect.Value) bool {
 
 // readsLogs reports whether k would read old lines without its positions.
 func readsLogs(k component.Kind) bool {
-	return k.Data == live.Logs && k.Traits.Has(trait.StoresPositions)
+	return k.Data == live.Logs && k.Traits.Has(component.StoresPositions)
 }
 
 // adjustArguments returns a copy of arguments with the overrides, which forwards no line from before the trial.

@@ -5,8 +5,8 @@
 //
 // The pipeline and the writers are the real ones. Only their arguments and environment differ.
 //
-// Invariant: a component other than a recorded writer is built only if its type has trait.OnlyReads or
-// trait.RunsOffline. Stand-ins replace the others.
+// Invariant: a component other than a recorded writer is built only if its type has component.OnlyReads or
+// component.RunsOffline. Stand-ins replace the others.
 //
 // Invariant: writers have no credentials, and can only connect to the server in memory.
 //

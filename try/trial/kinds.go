@@ -5,14 +5,13 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // isRecorded reports whether k is prometheus.remote_write or loki.write.
 func isRecorded(k component.Kind) bool {
 	isCompared := k.Data == live.Metrics || k.Data == live.Logs
-	return isCompared && k.Role == accounting.RoleWriter && k.Traits.Has(trait.StoresQueue)
+	return isCompared && k.Role == accounting.RoleWriter && k.Traits.Has(component.StoresQueue)
 }
 
 // findObstacle returns the reason why a component must not run in a trial, or "".
@@ -22,7 +21,7 @@ func findObstacle(k component.Kind, arguments any) string {
 		return ""
 	case k.OpensPorts:
 		return "it would open a port"
-	case k.Traits.Has(trait.OnlyReads), k.Traits.Has(trait.RunsOffline):
+	case k.Traits.Has(component.OnlyReads), k.Traits.Has(component.RunsOffline):
 		return findObstacleInArguments(k.Name, arguments)
 	case k.Data == live.Profiles:
 		return "profiles are not compared"

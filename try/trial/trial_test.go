@@ -23,7 +23,6 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/try/compare"
 )
@@ -33,7 +32,7 @@ func TestOnlyDeclaredReadersAreBuilt(t *testing.T) {
 		`\.(rules|alerts|auth|storage)\.|statsd|vault|ebpf|write$`)
 
 	for _, k := range components.All() {
-		isDeclared := k.Traits.Has(trait.OnlyReads) || k.Traits.Has(trait.RunsOffline)
+		isDeclared := k.Traits.Has(component.OnlyReads) || k.Traits.Has(component.RunsOffline)
 		mustNotRun := k.OpensPorts || hasEffects.MatchString(k.Name)
 		if isDeclared && mustNotRun {
 			t.Errorf("%s declares that it only reads", k.Name)
@@ -65,7 +64,7 @@ func TestReadersKeepNoArgumentThatWritesFiles(t *testing.T) {
 		for field := range k.Arguments().Fields() {
 			name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 			_, isOverridden := overrides[k.Name][name]
-			if k.Traits.Has(trait.OnlyReads) && writes.MatchString(name) && !isOverridden {
+			if k.Traits.Has(component.OnlyReads) && writes.MatchString(name) && !isOverridden {
 				t.Errorf("%s keeps %s", k.Name, name)
 			}
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/try/plan"
 )
 
@@ -53,9 +53,9 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		return
 	}
 
-	ownTenant := i.labels.Get(tenancy.Label)
+	ownTenant := i.labels.Get(telemetry.TenantLabel)
 	tenant := cmp.Or(ownTenant, c.Tenants[n])
-	i.labels = labels.NewBuilder(i.labels).Del(tenancy.Label).Labels()
+	i.labels = labels.NewBuilder(i.labels).Del(telemetry.TenantLabel).Labels()
 	i.Variant = tenant
 
 	destination := endpoints[n].URL

@@ -17,13 +17,12 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/try/rules"
@@ -55,7 +54,7 @@ func (s *search) searchDiscovery() {
 	}
 
 	for _, c := range s.Status.Conditions {
-		isDiscovery := s.Pipeline.FindKind(c.Component).Traits.Has(trait.Discovers)
+		isDiscovery := s.Pipeline.FindKind(c.Component).Traits.Has(component.Discovers)
 		if isDiscovery || c.Code == condition.InputInvalid {
 			i = i.with(s.at(explain.Discovery, c.Component), "this may be the cause: %s", c.Detail)
 		}
@@ -74,7 +73,7 @@ func (s *search) listJobs() (jobs []string) {
 func (s *search) searchDropped(id string, r component.Relabeller) {
 	feedsJob := s.feedsJob(id)
 	c, _ := s.Pipeline.Component(id)
-	isUnused := len(c.ReferencedBy) == 0 && c.ModuleID == "" && !s.Pipeline.FindKind(id).Traits.Has(trait.Scrapes)
+	isUnused := len(c.ReferencedBy) == 0 && c.ModuleID == "" && !s.Pipeline.FindKind(id).Traits.Has(component.Scrapes)
 
 	found := 0
 	traces := r.Explain(func(before, after labels.Labels) bool {
@@ -156,7 +155,7 @@ func (s *search) searchMonitors(i item) item {
 		}
 
 		if len(idle) > 0 {
-			i = i.with(at, "these monitors match nothing: %s", words.List(slices.Sorted(maps.Keys(idle))))
+			i = i.with(at, "these monitors match nothing: %s", humanize.List(slices.Sorted(maps.Keys(idle))))
 		}
 	}
 	return i
@@ -212,12 +211,12 @@ func (s *search) notePushed() {
 	for _, c := range s.Model.Components {
 		kind := s.Pipeline.FindKind(c.ID)
 		hasSignal := kind.Data == live.Metrics || kind.Data == live.OpenTelemetry
-		if hasSignal && kind.Role.IsSource() && !kind.Traits.Has(trait.Scrapes|trait.OnlyReads) {
+		if hasSignal && kind.Role.IsSource() && !kind.Traits.Has(component.Scrapes|component.OnlyReads) {
 			listeners = append(listeners, c.ID)
 		}
 	}
 
 	if len(listeners) > 0 {
-		s.report.Unseen = fmt.Sprintf("If it is pushed to %s, its fate cannot be known here; use divvy fleet tap.", words.List(listeners))
+		s.report.Unseen = fmt.Sprintf("If it is pushed to %s, its fate cannot be known here; use divvy fleet tap.", humanize.List(listeners))
 	}
 }

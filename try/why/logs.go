@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -71,7 +71,7 @@ func (s *search) followLog(ctx context.Context, l status.Source) {
 		return
 	}
 
-	progress := words.Count(int(l.Lines), "line") + " read"
+	progress := humanize.CountOf(int(l.Lines), "line") + " read"
 	isQuiet := l.Lines == 0
 	if info, err := os.Stat(l.Name); l.IsFile && err == nil {
 		idle := time.Since(info.ModTime()).Round(time.Second)

@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/explain"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -40,23 +40,23 @@ func (s *search) visit(ctx context.Context, i item, c plan.Component) {
 	}
 
 	switch {
-	case kind.Traits.Has(trait.StoresQueue):
+	case kind.Traits.Has(component.StoresQueue):
 		s.write(i, c)
-	case kind.Traits.Has(trait.ConvertsSamples | trait.ConvertsLines):
+	case kind.Traits.Has(component.ConvertsSamples | component.ConvertsLines):
 		s.end(explain.Unknown, i.with(at, "it becomes OTLP, which cannot be followed; use divvy fleet top or tap"))
 	case kind.Role == accounting.RoleWriter:
 		s.end(explain.Dropped, i.with(at, "it only prints the data"))
 	case i.isUncertain:
 		skip("the labels are not known; use divvy try")
-	case kind.Traits.Has(trait.HasStages) && i.line == "":
+	case kind.Traits.Has(component.HasStages) && i.line == "":
 		skip("no line is given (--line)")
-	case kind.Data == live.Logs && kind.Traits.Has(trait.RunsOffline):
+	case kind.Data == live.Logs && kind.Traits.Has(component.RunsOffline):
 		s.processLine(ctx, i, c.ID)
-	case kind.Traits.Has(trait.HasRules):
+	case kind.Traits.Has(component.HasRules):
 		if after, isKept := s.applyBlocks(i, c, 0, "rule"); isKept {
 			s.forward(ctx, after.with(at, "passes"), c.ID)
 		}
-	case kind.Traits.Has(trait.Defers):
+	case kind.Traits.Has(component.Defers):
 		s.forward(ctx, s.aggregate(i, c), c.ID)
 	default:
 		skip("it adds labels from other data")
@@ -117,7 +117,7 @@ func (s *search) aggregate(i item, c plan.Component) item {
 		i.Outcome = explain.Aggregated
 		i.labels = labels.NewBuilder(i.labels).Del(a.Without...).Set(a.Without[0], "(aggregate)").Labels()
 		at := s.at(explain.Processing, c.ID, graph.BlockIndex{Name: "rule", Index: n})
-		return i.with(at, "rule %d aggregates the series without %s", n+1, words.List(a.Without))
+		return i.with(at, "rule %d aggregates the series without %s", n+1, humanize.List(a.Without))
 	}
 	return i.with(s.at(explain.Processing, c.ID), "passes")
 }

@@ -11,8 +11,6 @@ import (
 	"github.com/yuin/goldmark/v2/renderer"
 	"github.com/yuin/goldmark/v2/renderer/html"
 	"github.com/yuin/goldmark/v2/util"
-
-	"github.com/divvy-collector/divvy/web/manual/highlight"
 )
 
 // RenderHTML returns a page as HTML, without the raw HTML of its source. Links and pictures that
@@ -63,7 +61,7 @@ func renderCodeBlock(w io.Writer, source []byte, node ast.Node, entering bool, _
 	text := block.Value.Bytes(source)
 	code := string(util.EscapeHTML(text))
 	if language, _ := block.Language(source); language == "alloy" {
-		code = highlight.HTML(string(text))
+		code = Highlight(string(text))
 	}
 
 	_, err := io.WriteString(w, "<pre><code>"+code+"</code></pre>\n")

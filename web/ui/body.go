@@ -11,17 +11,16 @@ import (
 	"github.com/grafana/alloy/syntax/encoding/alloyjson"
 
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/literal"
 )
 
 // A statement is an attribute or a block in the JSON encoding of the configuration language. Values
 // that are secret by type or by name are already hidden.
 type statement struct {
-	Name  string        `json:"name"`
-	Type  string        `json:"type"` // attr or block
-	Label string        `json:"label"`
-	Value literal.Value `json:"value"` // of an attribute
-	Body  []statement   `json:"body"`  // of a block
+	Name  string       `json:"name"`
+	Type  string       `json:"type"` // attr or block
+	Label string       `json:"label"`
+	Value literalValue `json:"value"` // of an attribute
+	Body  []statement  `json:"body"`  // of a block
 }
 
 // encodeStatements converts v, a struct with alloy tags or a map, to statements. hide removes the
@@ -236,15 +235,15 @@ func (p bodyPrinter) truncateValue(s statement, text, path string) attributeView
 }
 
 // findValue returns the value at a path that formatBody generated for a download link.
-func findValue(list []statement, path []string) (literal.Value, bool) {
+func findValue(list []statement, path []string) (literalValue, bool) {
 	if len(path) == 0 {
-		return literal.Value{}, false
+		return literalValue{}, false
 	}
 
 	i, err := strconv.Atoi(path[0])
 	switch {
 	case err != nil || i < 0 || i >= len(list):
-		return literal.Value{}, false
+		return literalValue{}, false
 	case list[i].Type == "attr":
 		return list[i].Value, len(path) == 1
 	}

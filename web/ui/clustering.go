@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -136,7 +135,7 @@ type quorumView struct{ Tone, Description string }
 
 // newQuorumView returns the view of q. It is empty if no quorum is required.
 func newQuorumView(q report.Quorum, now time.Time) quorumView {
-	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, words.Verb(q.Serving, "serves", "serve"))
+	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, humanize.Verb(q.Serving, "serves", "serve"))
 	switch {
 	case q.Needed <= 1:
 		return quorumView{}
@@ -205,7 +204,7 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 	}
 	if len(c.Disagree) > 0 {
 		text := joinNames(c.Disagree) +
-			words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
+			humanize.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
 		if !c.Since.IsZero() {
 			text += " since " + humanize.Clock(now, c.Since)
 		}
@@ -233,7 +232,7 @@ func driftViews(f report.Fleet) []driftView {
 	var views []driftView
 	for _, d := range f.Drift {
 		text := fmt.Sprintf("%s %s another configuration than %s since %s.",
-			joinNames(d.Nodes), words.Verb(len(d.Nodes), "runs", "run"),
+			joinNames(d.Nodes), humanize.Verb(len(d.Nodes), "runs", "run"),
 			cmp.Or(d.ComparedWith, "most nodes"), humanize.Clock(f.At, d.Since))
 		views = append(views, driftView{d, text})
 	}

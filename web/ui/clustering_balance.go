@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/cluster/balance"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -122,7 +121,7 @@ func describeMemoryShortage(s *balance.State) string {
 			humanize.Short(float64(s.Room.Series)), plural(s.Room.Missing, "more node"))
 	case len(s.Full) > 0:
 		return fmt.Sprintf("%s %s short of memory, and %s no more targets.",
-			joinNames(s.Full), words.Verb(len(s.Full), "is", "are"), words.Verb(len(s.Full), "gets", "get"))
+			joinNames(s.Full), humanize.Verb(len(s.Full), "is", "are"), humanize.Verb(len(s.Full), "gets", "get"))
 	}
 	return ""
 }
@@ -133,7 +132,7 @@ func describeBalance(s *balance.State, sharesDiscovery bool) (tone, text string)
 	moves := fmt.Sprintf("%s to other nodes", plural(s.Targets, "target"))
 	if sharesDiscovery { // the pods of a host move together, and count as one
 		moves = fmt.Sprintf("%s or %s to other nodes",
-			plural(s.Targets, "host"), words.Verb(s.Targets, "other target", "other targets"))
+			plural(s.Targets, "host"), humanize.Verb(s.Targets, "other target", "other targets"))
 	}
 
 	switch {

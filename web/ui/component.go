@@ -13,10 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/web/ui/excerpt"
 )
 
 // componentPage is the model of a component's page.
@@ -123,7 +121,7 @@ func sectionSources(c pipeline.ComponentState) []sectionSource {
 
 // buildView returns s as the page shows it; download returns the URL of a value.
 func (s sectionSource) buildView(download func(path string) string) sectionView {
-	short, lengths := excerpt.Of(s.value(), maxEncodedItems)
+	short, lengths := Excerpt(s.value(), maxEncodedItems)
 	list, err := encodeStatements(short, s.hide)
 	if err != nil {
 		return sectionView{ID: s.id, Name: s.name, Err: err.Error()}
@@ -219,22 +217,22 @@ func manualPath(kind string) string {
 // fleetPages returns the pages related to a component type.
 func fleetPages(k component.Kind) (links []navLink) {
 	switch {
-	case k.Traits.Has(trait.Scrapes):
+	case k.Traits.Has(component.Scrapes):
 		links = append(links, navLink{Path: "/targets", Name: "Targets"})
-	case k.Traits.Has(trait.HasRules) && k.Data == live.Targets:
+	case k.Traits.Has(component.HasRules) && k.Data == live.Targets:
 		links = append(links, navLink{Path: "/dropped", Name: "Dropped targets"})
-	case k.Traits.Has(trait.StoresQueue) && k.Role == accounting.RoleWriter:
+	case k.Traits.Has(component.StoresQueue) && k.Role == accounting.RoleWriter:
 		links = append(links, navLink{Path: "/delivery", Name: "Delivery"})
 	case k.Data == live.Logs:
 		links = append(links, navLink{Path: "/logs", Name: "Logs"})
 	}
 
 	switch {
-	case k.Traits.Has(trait.HasRules):
+	case k.Traits.Has(component.HasRules):
 		links = append(links, navLink{"of", "/relabel", "Try its rules"})
-	case k.Traits.Has(trait.HasStages):
+	case k.Traits.Has(component.HasStages):
 		links = append(links, navLink{"of", "/relabel", "Try stages"})
-	case k.Traits.Has(trait.HasStatements):
+	case k.Traits.Has(component.HasStatements):
 		links = append(links, navLink{"of", "/relabel", "Try statements"})
 	}
 	return links

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/web/manual/highlight"
+	"github.com/divvy-collector/divvy/web/manual"
 )
 
 func (u *UI) templateFuncs() template.FuncMap {
@@ -44,7 +44,7 @@ func (u *UI) templateFuncs() template.FuncMap {
 
 		"rateNumber":  formatRateNumber,
 		"problemPath": findProblemPath,
-		"highlight":   func(source string) template.HTML { return template.HTML(highlight.HTML(source)) },
+		"highlight":   func(source string) template.HTML { return template.HTML(manual.Highlight(source)) },
 	}
 }
 

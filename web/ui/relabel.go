@@ -16,7 +16,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/try/rules"
-	"github.com/divvy-collector/divvy/try/rules/snippet"
 )
 
 // relabelPage is the model of the Try rules page. It applies rules to labels, and traces a series
@@ -56,7 +55,7 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 		p.LabelsFault = err.Error()
 	}
 
-	if snippet.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
+	if rules.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
 		p.trySnippet(r.Context(), u.cfg)
 		return p, nil
 	}
@@ -81,7 +80,7 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 func (u *UI) fillForm(r *http.Request) relabelPage {
 	l := newPageURL(r)
 	param := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
-	form := snippet.Request{Labels: param("labels"), Rules: param("rules"), Input: param("input")}
+	form := rules.Snippet{Labels: param("labels"), Rules: param("rules"), Input: param("input")}
 	if r.URL.RawQuery == "" || l.Get("example") != "" {
 		form = findLanguage(l.Get("example")).example
 	}
@@ -115,7 +114,7 @@ func (p *relabelPage) trySnippet(ctx context.Context, cfg Config) {
 	}
 
 	var err error
-	p.Steps, err = cfg.TrySnippet(ctx, snippet.Request{Rules: p.Rules, Labels: p.Labels, Input: p.Input})
+	p.Steps, err = cfg.TrySnippet(ctx, rules.Snippet{Rules: p.Rules, Labels: p.Labels, Input: p.Input})
 	if err != nil {
 		p.RulesFault = err.Error()
 	}

@@ -6,18 +6,18 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // fillFromComponent puts the rules, stages or statements of c into the form, with an input if the
 // form has none.
-func (u *UI) fillFromComponent(ctx context.Context, p *relabelPage, c pipeline.ComponentState, traits trait.Set) {
+func (u *UI) fillFromComponent(ctx context.Context, p *relabelPage, c pipeline.ComponentState, traits component.Traits) {
 	switch {
-	case traits.Has(trait.HasStages):
+	case traits.Has(component.HasStages):
 		p.Language = languageStages
-	case traits.Has(trait.HasStatements):
+	case traits.Has(component.HasStatements):
 		p.Language = languageOTTL
 	default:
 		p.Rules = rules.Text(rules.Of(c.Arguments, "rule"))

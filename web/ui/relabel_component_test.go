@@ -9,8 +9,8 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
-	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 func TestStagesAreFilledInWithoutSecrets(t *testing.T) {
@@ -28,13 +28,13 @@ func TestStagesAreFilledInWithoutSecrets(t *testing.T) {
 
 	var p relabelPage
 	c := pipeline.ComponentState{Name: "loki.process", Arguments: arguments{Stage: stage{`"\d+"`, "typed", []string{"a hush"}}}}
-	u.fillFromComponent(t.Context(), &p, c, trait.HasStages)
+	u.fillFromComponent(t.Context(), &p, c, component.HasStages)
 
 	want := "stage.replace {\n  expression = `\"\\d+\"`\n  key = \"(secret)\"\n  replace = [\"a (masked)\"]\n}\n"
 	if p.Rules != want {
 		t.Errorf("got %s; want %s", p.Rules, want)
 	}
-	if _, _, err := snippet.BuildConfig(snippet.Request{Rules: p.Rules}); err != nil {
+	if _, _, err := rules.BuildConfig(rules.Snippet{Rules: p.Rules}); err != nil {
 		t.Error(err)
 	}
 	if p.Input != "" || !strings.Contains(p.InputNote, "live debugging is off") {

@@ -3,13 +3,13 @@ package ui
 import (
 	"slices"
 
-	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // A ruleLanguage is a tab of the Try rules page.
 type ruleLanguage struct {
 	ID, Name string
-	example  snippet.Request
+	example  rules.Snippet
 }
 
 // The IDs of the languages.
@@ -21,7 +21,7 @@ const (
 
 // ruleLanguages lists the tabs. The first is the default.
 var ruleLanguages = []ruleLanguage{
-	{languageRules, "Relabelling rules", snippet.Request{
+	{languageRules, "Relabelling rules", rules.Snippet{
 		Labels: `up{job="api", instance="10.0.0.7:8080", pod_uid="5f2c"}`,
 		Rules: `rule {
   source_labels = ["instance"]
@@ -34,7 +34,7 @@ rule {
   regex  = "pod_uid"
 }`,
 	}},
-	{languageStages, "Log stages", snippet.Request{
+	{languageStages, "Log stages", rules.Snippet{
 		Labels: `{job="shop"}`,
 		Input:  `{"level":"error","msg":"payment failed"}`,
 		Rules: `stage.json {
@@ -49,7 +49,7 @@ stage.output {
   source = "msg"
 }`,
 	}},
-	{languageOTTL, "OTTL", snippet.Request{
+	{languageOTTL, "OTTL", rules.Snippet{
 		Input: exampleSpan,
 		Rules: `set(span.attributes["team"], "shop")` + "\n" + `replace_pattern(span.name, "[0-9]+", "{id}")`,
 	}},
@@ -77,7 +77,7 @@ func findLanguage(id string) ruleLanguage {
 // detectLanguage returns the ID of the language that text is written in, or chosen if the text does
 // not show it.
 func detectLanguage(text, chosen string) string {
-	switch snippet.FindKind(text) {
+	switch rules.FindKind(text) {
 	case "":
 		return findLanguage(chosen).ID
 	case "loki.process":

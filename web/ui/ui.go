@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/try/rules"
 	"github.com/divvy-collector/divvy/web/manual"
 )
 
@@ -32,7 +32,7 @@ type Config struct {
 
 	// TrySnippet applies stages or OTTL statements to an input and describes the result. If it is
 	// nil, Try rules accepts only relabelling rules.
-	TrySnippet func(context.Context, snippet.Request) (string, error)
+	TrySnippet func(context.Context, rules.Snippet) (string, error)
 
 	// MaskSecrets masks the secrets of the configuration in a text before Try rules runs it, because
 	// rules can change a secret so that it is not recognised in the page. It may be nil.

@@ -1,5 +1,5 @@
-// Package providers looks up peers among the pods of a Kubernetes cluster, by their
-// labels:
+// Package providers looks up peers through the APIs of clouds and of Kubernetes, whose clients divvy-
+// slim does not link. Pods are selected by their labels:
 //
 //	provider=k8s label_selector="app=divvy" namespace=monitoring
 //
@@ -19,8 +19,8 @@ package providers
 
 import "github.com/hashicorp/go-discover/provider/k8s"
 
-// Name is the provider's name in --cluster.discover-peers.
-const Name = "k8s"
+// KubernetesName is the provider's name in --cluster.discover-peers.
+const KubernetesName = "k8s"
 
-// Provider returns the provider.
-func Provider() *k8s.Provider { return &k8s.Provider{} }
+// Kubernetes returns the provider.
+func Kubernetes() *k8s.Provider { return &k8s.Provider{} }

@@ -60,7 +60,7 @@ current-context: x
 
 // discoverPeers looks up peers as --cluster.discover-peers does.
 func discoverPeers(t *testing.T, args string) ([]string, error) {
-	c := lookup.Config{Provider: args, Port: 12345, Providers: map[string]lookup.Provider{Name: Provider()}}
+	c := lookup.Config{Provider: args, Port: 12345, Providers: map[string]lookup.Provider{KubernetesName: Kubernetes()}}
 	if err := c.Validate(); err != nil {
 		t.Error(err)
 	}

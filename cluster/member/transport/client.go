@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 )
 
 // The silence after which a connection is pinged, and the time after which an unused one is closed.
@@ -39,7 +39,7 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	tr := &http.Transport{
 		DialContext:        t.dialTCP,
 		Protocols:          &protocols,
-		DialTLSContext:     tlsclient.NewHTTP2Dialer(t.dialTCP, t.cfg.TLS, t.cfg.CurrentCAs, dialTimeout),
+		DialTLSContext:     http1.NewHTTP2Dialer(t.dialTCP, t.cfg.TLS, t.cfg.CurrentCAs, dialTimeout),
 		IdleConnTimeout:    idle,
 		DisableCompression: true,
 		HTTP2: &http.HTTP2Config{
@@ -50,7 +50,7 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	}
 
 	return &http.Client{
-		Transport:     tlsclient.Reconnecting(tr, t.cfg.TLSGeneration),
+		Transport:     http1.Reconnecting(tr, t.cfg.TLSGeneration),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // newDivvyCmd returns a command that runs divvy with args and is killed when the test ends.
@@ -47,7 +47,7 @@ func TestDemoReportsNodeFailure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	dir := t.TempDir()
 	var out safeBuffer
 	cmd := redirectDemo(dir, &out, newDivvyCmd(t, "demo", "--nodes=1"))
@@ -79,7 +79,7 @@ func TestDemoExitStopsNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	f := func(sig syscall.Signal, isGraceful bool) {
 		t.Helper()
 		dir := t.TempDir()

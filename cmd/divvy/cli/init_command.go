@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/divvy-collector/divvy/cmd/divvy/cli/starter"
 )
 
 // newInitCommand returns divvy init.
@@ -27,14 +25,14 @@ func newInitCommand(con console) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) > 2 {
 				return errors.New("divvy init takes a KIND and optionally a DIRECTORY; the kinds are " +
-					strings.Join(starter.Kinds(), ", "))
+					strings.Join(listStarters(), ", "))
 			}
 
 			dir := "."
 			if len(args) == 2 {
 				dir = args[1]
 			}
-			config, test, err := starter.Write(args[0], dir)
+			config, test, err := writeStarter(args[0], dir)
 			if err != nil {
 				return err
 			}
@@ -51,7 +49,7 @@ func newInitCommand(con console) *cobra.Command {
 
 func completeInit(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) == 0 {
-		return starter.Kinds(), cobra.ShellCompDirectiveNoFileComp
+		return listStarters(), cobra.ShellCompDirectiveNoFileComp
 	}
 	return nil, cobra.ShellCompDirectiveFilterDirs
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/cmd/divvy/cli/starter"
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
 )
 
@@ -34,7 +33,7 @@ func TestInitWritesWorkingConfigurations(t *testing.T) {
 	t.Setenv("OTLP_HTTP_ADDRESS", "localhost:0")
 	t.Setenv("LOG_FILES", filepath.Join(t.TempDir(), "*.log"))
 
-	for _, kind := range starter.Kinds() {
+	for _, kind := range listStarters() {
 		t.Run(kind, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "new")
 			config := filepath.Join(dir, kind+".alloy")

@@ -6,8 +6,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/divvy-collector/divvy/cmd/divvy/cli/results"
 )
 
 func writeWorkingFiles(t *testing.T, files map[string]string) {
@@ -28,7 +26,7 @@ func TestResultsAsJSONAndJUnit(t *testing.T) {
 		"b.test.yaml": "tests: []",
 	})
 
-	var run results.Run
+	var run testRun
 	err := json.Unmarshal([]byte(executeExpecting(t, 1, "test", "--json", "--junit", "r.xml")), &run)
 	if err != nil || run.Passed != 1 || run.Failed != 2 || run.Tests[1].Line != 3 {
 		t.Errorf("got %+v, %v", run, err)

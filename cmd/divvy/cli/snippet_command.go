@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
 	"github.com/divvy-collector/divvy/try/rules"
-	"github.com/divvy-collector/divvy/try/rules/snippet"
 	"github.com/divvy-collector/divvy/try/sandbox"
 )
 
@@ -22,7 +21,7 @@ func newSnippetCommand(con console) *cobra.Command {
 		Use:    node.SnippetCommand,
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var r snippet.Request
+			var r rules.Snippet
 			limitErr := node.LimitOwnResources()
 			decodeErr := json.NewDecoder(con.in).Decode(&r)
 			if err := errors.Join(limitErr, decodeErr); err != nil {
@@ -36,8 +35,8 @@ func newSnippetCommand(con console) *cobra.Command {
 	}
 }
 
-func trySnippet(ctx context.Context, cfg node.Config, r snippet.Request) (string, error) {
-	id, text, err := snippet.BuildConfig(r)
+func trySnippet(ctx context.Context, cfg node.Config, r rules.Snippet) (string, error) {
+	id, text, err := rules.BuildConfig(r)
 	if err != nil {
 		return "", err
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
 	"github.com/divvy-collector/divvy/base/charset"
-	"github.com/divvy-collector/divvy/cmd/divvy/cli/results"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -29,7 +28,7 @@ type testRunner struct {
 	json   bool
 	junit  string // path of the report; empty: none; "-": standard output
 
-	results results.Run
+	results testRun
 }
 
 // newTestCommand returns divvy test.
@@ -77,7 +76,7 @@ func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 
 	for _, file := range files {
 		if err := t.runFile(ctx, file); err != nil {
-			t.record(results.Test{File: file, Status: results.Failed, Error: err.Error()})
+			t.record(testResult{File: file, Status: testFailed, Error: err.Error()})
 		}
 	}
 
@@ -90,7 +89,7 @@ func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 	return nil
 }
 
-func (t *testRunner) record(result results.Test) {
+func (t *testRunner) record(result testResult) {
 	t.results.Add(result)
 	if !t.json && t.junit != "-" {
 		fmt.Fprintln(t.con.out, live.Visible(result.String()))
@@ -139,7 +138,7 @@ func (t *testRunner) checkJUnitPath() error {
 	if err != nil {
 		return fmt.Errorf("check the file of --junit: %w", err)
 	}
-	if !results.IsJUnit(content) {
+	if !isJUnit(content) {
 		return fmt.Errorf("--junit would overwrite %s, which is not a JUnit report; "+
 			"name the report first, as in divvy test --junit report.xml PATH", t.junit)
 	}
@@ -244,19 +243,19 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 	return atomicfile.Edit(file, content)
 }
 
-func (t *testRunner) runTest(ctx context.Context, file string, config offlineConfig, test *sandbox.Test) results.Test {
+func (t *testRunner) runTest(ctx context.Context, file string, config offlineConfig, test *sandbox.Test) testResult {
 	start := time.Now()
 	got, err := config.Run(ctx, test.BuildInput())
 	for i, line := range got {
 		got[i] = string(config.secrets.Mask([]byte(line)))
 	}
 
-	result := results.Test{
+	result := testResult{
 		File:      file,
 		Line:      test.Line(),
 		Name:      test.Name,
 		Component: test.Component,
-		Status:    results.Failed,
+		Status:    testFailed,
 		Seconds:   time.Since(start).Seconds(),
 	}
 	if err != nil {
@@ -267,9 +266,9 @@ func (t *testRunner) runTest(ctx context.Context, file string, config offlineCon
 	result.Diff = test.Compare(got)
 	switch {
 	case len(result.Diff) == 0:
-		result.Status = results.Passed
+		result.Status = testPassed
 	case t.update:
-		result.Status = results.Updated
+		result.Status = testUpdated
 		test.SetOutput(got)
 	}
 	return result

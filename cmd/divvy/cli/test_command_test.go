@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
-	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/try/rules"
 	"github.com/divvy-collector/divvy/try/sandbox"
 )
 
@@ -26,7 +26,7 @@ func FuzzSuite(f *testing.F) {
 		if err != nil {
 			return
 		}
-		got, err := trySnippet(t.Context(), node.DefaultConfig(testVariant()), snippet.Request{Rules: "stage.decolorize {}", Input: line})
+		got, err := trySnippet(t.Context(), node.DefaultConfig(testVariant()), rules.Snippet{Rules: "stage.decolorize {}", Input: line})
 		if err != nil {
 			t.Fatal(err)
 		}

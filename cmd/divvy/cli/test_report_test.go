@@ -4,8 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/divvy-collector/divvy/cmd/divvy/cli/results"
 )
 
 const passingSuite = `tests: [{component: loki.process.p, input: <testsuites>, output: "{} <testsuites>"}]`
@@ -20,14 +18,14 @@ func TestJUnitReplacesOnlyReports(t *testing.T) {
 
 	for _, name := range []string{"a.test.yaml", "a.alloy", "pom.xml", "new.test.yaml", "new.test.yml", "new.alloy"} {
 		executeExpecting(t, 1, "test", "--junit", name)
-		if text, _ := os.ReadFile(name); results.IsJUnit(text) {
+		if text, _ := os.ReadFile(name); isJUnit(text) {
 			t.Errorf("%s is overwritten", name)
 		}
 	}
 
 	for _, name := range []string{"empty.xml", "new.xml", "new.xml"} {
 		executeExpecting(t, 0, "test", "--junit", name)
-		if text, _ := os.ReadFile(name); !results.IsJUnit(text) {
+		if text, _ := os.ReadFile(name); !isJUnit(text) {
 			t.Errorf("%s has %q", name, text)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -58,11 +58,11 @@ func (c criteria) awaitMembers(f report.Fleet, j judgement) string {
 	case len(f.Nodes) == 0:
 		return "a node to report"
 	case len(silent) > 0:
-		return words.List(silent) + " to respond"
+		return humanize.List(silent) + " to respond"
 	case len(changing) > 0:
-		return words.List(changing) + " to serve or to leave"
+		return humanize.List(changing) + " to serve or to leave"
 	case len(departed) > 0:
-		return words.List(departed) + " to deliver or hand over the queued data"
+		return humanize.List(departed) + " to deliver or hand over the queued data"
 	case isBelowQuorum(f):
 		return fmt.Sprintf("the cluster to have %s", formatCount(f.Quorum.Needed, "member"))
 	}
@@ -72,7 +72,7 @@ func (c criteria) awaitMembers(f report.Fleet, j judgement) string {
 func (c criteria) awaitConfiguration(f report.Fleet) string {
 	unloaded := selectNames(f.Nodes, func(n report.Node) bool { return n.Config.Err != "" || n.Config.Loaded.IsZero() })
 	if len(unloaded) > 0 {
-		return words.List(unloaded) + " to load a valid configuration"
+		return humanize.List(unloaded) + " to load a valid configuration"
 	}
 	if c.config != "" {
 		return c.awaitExpectedConfig(f)
@@ -98,7 +98,7 @@ func awaitHash(nodes []report.Node, prefix string) string {
 	if len(others) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s to run the configuration %s", words.List(others), shortHash(prefix))
+	return fmt.Sprintf("%s to run the configuration %s", humanize.List(others), shortHash(prefix))
 }
 
 func awaitProblems(j judgement) string {
@@ -113,7 +113,7 @@ func awaitProblems(j judgement) string {
 	}
 
 	slices.Sort(subjects)
-	return fmt.Sprintf("%s to end (%s)", formatCount(len(problems), "problem"), words.List(slices.Compact(subjects)))
+	return fmt.Sprintf("%s to end (%s)", formatCount(len(problems), "problem"), humanize.List(slices.Compact(subjects)))
 }
 
 // awaitJudgement waits while the absence of problems says little, because a change is too recent.
@@ -162,7 +162,7 @@ func awaitData(f report.Fleet, j judgement) string {
 	}
 
 	slices.Sort(ids)
-	return "data to pass through " + words.List(slices.Compact(ids))
+	return "data to pass through " + humanize.List(slices.Compact(ids))
 }
 
 // toleratesEndpoint reports whether a tolerated problem is about the delivery of a writer to a URL.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -138,7 +138,7 @@ func (p printer) showFaults(c report.Coverage) {
 	p.printLine("\n%s:", c.Component)
 	explained := map[string]bool{} // a rollout has the same explanation for many targets
 	for _, f := range c.Faults {
-		p.printLine("  %s is scraped by %s", f.URL, words.List(f.Owners))
+		p.printLine("  %s is scraped by %s", f.URL, humanize.List(f.Owners))
 		if explained[f.Text] && f.Text != "" {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/statusdiff"
 )
@@ -142,7 +142,7 @@ func (c criteria) describeBlindSpot(f report.Fleet) string {
 	case slices.ContainsFunc(c.baseline.Problems, isRejection):
 		return "a receiver rejected data before the change; it names one error of each request, so others may go unnoticed"
 	case len(uncompared) > 0:
-		return "the baseline has no steady rate for " + words.List(uncompared) + ", so a change of their volume may go unnoticed"
+		return "the baseline has no steady rate for " + humanize.List(uncompared) + ", so a change of their volume may go unnoticed"
 	}
 	return ""
 }

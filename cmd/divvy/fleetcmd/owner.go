@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -150,7 +149,7 @@ func (p printer) showHeadline(pl report.Placement, owners []string) (healthy boo
 	case pl.Owner == "":
 		p.printStyled(bad, "%s is scraped by nobody", pl.URL)
 	case len(owners) > 1:
-		p.printStyled(bad, "%s is scraped by %s", pl.URL, words.List(owners))
+		p.printStyled(bad, "%s is scraped by %s", pl.URL, humanize.List(owners))
 	default:
 		p.printStyled(good, "%s is scraped by %s", pl.URL, pl.Owner)
 		return true
@@ -172,7 +171,7 @@ func (p printer) showPlacement(now time.Time, pl report.Placement) {
 	row("host", pl.Place.Location().Host)
 	row("owner", describeOwnership(now, pl))
 	row("why", pl.Why)
-	row("known on", words.List(pl.Known))
+	row("known on", humanize.List(pl.Known))
 	if !pl.Next.IsZero() {
 		row("next slot", fmt.Sprintf("%s, %s, every %s",
 			humanize.Stamp(pl.Next), formatScheduled(now, pl.Next), formatDuration(pl.Interval)))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/try/plan"
 )
 
@@ -323,7 +322,7 @@ func showCauses(p printer, causes []plan.SeriesDrop) {
 		for i, name := range names {
 			names[i] = fmt.Sprintf("%s (%s)", name, humanize.Count(d.Metrics[name]))
 		}
-		p.printLine("  - %s: %s, of %s", d.Cause, humanize.Count(d.Series), words.List(names))
+		p.printLine("  - %s: %s, of %s", d.Cause, humanize.Count(d.Series), humanize.List(names))
 	}
 
 	if more := len(causes) - shownExamples; more > 0 {

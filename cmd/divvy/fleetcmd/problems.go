@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -75,7 +75,7 @@ func (p printer) showWrappedProblem(now time.Time, problem report.Problem) {
 
 	var scope []string
 	if nodes := problem.Nodes.Names(); len(nodes) > 0 {
-		scope = append(scope, "on "+words.List(nodes))
+		scope = append(scope, "on "+humanize.List(nodes))
 	}
 	if !problem.Since.IsZero() {
 		scope = append(scope, "since "+formatAgo(now, problem.Since))

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/autoscale"
 	"github.com/divvy-collector/divvy/fleet/report"
@@ -303,7 +303,7 @@ func describeMoves(s simulate.Step) string {
 	}
 
 	share := 100 * float64(s.Moved) / float64(s.After.Targets)
-	verb := words.Verb(s.Moved, "moves", "move")
+	verb := humanize.Verb(s.Moved, "moves", "move")
 	return fmt.Sprintf("%s (%.1f %%) %s: %s", formatCount(s.Moved, "target"), share, verb, strings.Join(parts, ", "))
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/base/humanize/words"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -105,7 +104,7 @@ func (c criteria) showVerdict(p printer, o observation, awaited string) {
 	known := omitNotes(j.known)
 	showGroup := func(style textStyle, state string, list []report.Problem) {
 		if n := len(list); n > 0 {
-			p.printStyled(style, "%s %s %s:", formatCount(n, "thing"), words.Verb(n, "is", "are"), state)
+			p.printStyled(style, "%s %s %s:", formatCount(n, "thing"), humanize.Verb(n, "is", "are"), state)
 			p.showProblems(o.resp.at, list)
 		}
 	}

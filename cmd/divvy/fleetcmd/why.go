@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/explain"
 )
 
@@ -40,7 +40,7 @@ func showTrails(p printer, _ apiResponse, r explain.Report) (healthy bool) {
 			style = good
 		}
 
-		title := fmt.Sprintf("%s, on %s", t.Outcome, words.List(t.Nodes))
+		title := fmt.Sprintf("%s, on %s", t.Outcome, humanize.List(t.Nodes))
 		if t.Count > 1 {
 			title += fmt.Sprintf(" (one of %s alike)", formatNumber(t.Count))
 		}

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
@@ -29,7 +29,7 @@ func showZones(p printer, f report.Fleet) {
 	text := "locality " + f.Locality.String()
 	if lacking := f.ListLacking(wanted); len(lacking) > 0 {
 		text += fmt.Sprintf(", because %s %s not have --cluster.locality=%s",
-			words.List(lacking), words.Verb(len(lacking), "does", "do"), wanted)
+			humanize.List(lacking), humanize.Verb(len(lacking), "does", "do"), wanted)
 	}
 	if f.SharesDiscovery {
 		text += "; discovery is shared"

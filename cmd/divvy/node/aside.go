@@ -10,7 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/cluster/standaside"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/reachability"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -44,7 +43,7 @@ func (inv *inventory) describeDiscovery(configHash string) standaside.Report {
 	}
 
 	for id, h := range inv.pipeline.ComponentsAs[interface{ Health() component.Health }]() {
-		discovers := inv.pipeline.FindKind(id).Traits.Has(trait.Discovers)
+		discovers := inv.pipeline.FindKind(id).Traits.Has(component.Discovers)
 		if discovers && h.Health().State == component.Unhealthy {
 			r.Failing = append(r.Failing, id)
 		}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // A testCollector is a Collector on a free port, in a directory of its own.
@@ -102,7 +102,7 @@ func get(t *testing.T, client *http.Client, url string) (int, string) {
 }
 
 func TestEndpointsRespond(t *testing.T) {
-	integration.RequireLinux(t, "/proc")
+	testenv.RequireLinux(t, "/proc")
 	c := startCollector(t, "prometheus.exporter.self \"me\" { }\n")
 	f := func(path string, status int, parts ...string) {
 		t.Helper()

@@ -8,7 +8,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -241,5 +240,5 @@ func (inv *inventory) listHistories() []report.History {
 // hasMetricNames reports whether the items of a component have the label __name__.
 func (inv *inventory) hasMetricNames(id string) bool {
 	k := inv.pipeline.FindKind(id)
-	return k.Data == live.Metrics || k.Data == live.Profiles || k.Traits.Has(trait.ConvertsSamples)
+	return k.Data == live.Metrics || k.Data == live.Profiles || k.Traits.Has(component.ConvertsSamples)
 }

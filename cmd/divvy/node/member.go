@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/cluster/credentials/certs"
-	"github.com/divvy-collector/divvy/cluster/lookup/route"
+	"github.com/divvy-collector/divvy/cluster/credentials"
+	"github.com/divvy-collector/divvy/cluster/lookup"
 	"github.com/divvy-collector/divvy/cluster/member"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/cluster/schedule"
@@ -55,7 +55,7 @@ type clusterMember struct {
 	shutdownDeadline time.Duration
 
 	listener         *web.Listener
-	certificates     certs.Store
+	certificates     credentials.Certificates
 	certificateError atomic.Pointer[error] // for the status; nil if there is none
 	isUnreachable    atomic.Bool           // it advertises a loopback address to peers on other machines
 	isOpen           bool                  // the node admits peers without credentials
@@ -135,7 +135,7 @@ func (m *clusterMember) describeLoopback() string {
 
 // checkLoopback reports it if a node with a loopback address has found peers on other machines.
 func (m *clusterMember) checkLoopback(peers []string) {
-	isUnreachable := slices.ContainsFunc(peers, route.IsRemote)
+	isUnreachable := slices.ContainsFunc(peers, lookup.IsRemote)
 	wasUnreachable := m.isUnreachable.Swap(isUnreachable)
 	if isUnreachable && !wasUnreachable {
 		m.log.Error("peers are on other machines, but " + m.describeLoopback())

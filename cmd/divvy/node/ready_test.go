@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/testkit/testnet/testport"
+	"github.com/divvy-collector/divvy/testkit/testnet"
 )
 
 // listeners has a configuration for each way in which a component opens a port.
@@ -25,7 +25,7 @@ func TestReadyMeansThatComponentsHaveTriedToListen(t *testing.T) {
 	for kind, body := range listeners {
 		for _, busy := range []bool{false, true} {
 			t.Run(fmt.Sprint(kind, ", busy ", busy), func(t *testing.T) {
-				l, err := net.Listen("tcp", testport.ReserveAddr(t))
+				l, err := net.Listen("tcp", testnet.ReserveAddr(t))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -9,18 +9,17 @@ import (
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // newSharing returns the node for which shared discovery works, or nil without a cluster.
-func (m *clusterMember) newSharing() *hostshare.Node {
+func (m *clusterMember) newSharing() *owner.HostWatcher {
 	if m.node == nil {
 		return nil
 	}
 
-	return &hostshare.Node{
+	return &owner.HostWatcher{
 		Name:   m.cfg.Node.Name,
 		View:   m.node.View(),
 		Linger: m.inventory.computeLinger,

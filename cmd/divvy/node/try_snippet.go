@@ -15,7 +15,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/divvy-collector/divvy/try/rules/snippet"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // Templates and OTTL can use any amount of time and memory, and the page Try rules accepts them from
@@ -32,7 +32,7 @@ const (
 // repeat their requests.
 type snippetRunner struct {
 	mu      sync.Mutex
-	results map[snippet.Request]snippetResult
+	results map[rules.Snippet]snippetResult
 }
 
 type snippetResult struct {
@@ -40,7 +40,7 @@ type snippetResult struct {
 	err  error
 }
 
-func (s *snippetRunner) run(ctx context.Context, r snippet.Request) (string, error) {
+func (s *snippetRunner) run(ctx context.Context, r rules.Snippet) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -50,7 +50,7 @@ func (s *snippetRunner) run(ctx context.Context, r snippet.Request) (string, err
 
 	text, err := startSnippet(ctx, r)
 	if s.results == nil || len(s.results) >= 8 {
-		s.results = map[snippet.Request]snippetResult{}
+		s.results = map[rules.Snippet]snippetResult{}
 	}
 	if ctx.Err() == nil {
 		s.results[r] = snippetResult{text, err}
@@ -58,7 +58,7 @@ func (s *snippetRunner) run(ctx context.Context, r snippet.Request) (string, err
 	return text, err
 }
 
-func startSnippet(ctx context.Context, r snippet.Request) (string, error) {
+func startSnippet(ctx context.Context, r rules.Snippet) (string, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return "", err

@@ -3,7 +3,6 @@ package standard
 import (
 	"github.com/divvy-collector/divvy/cluster/lookup"
 	kubelookup "github.com/divvy-collector/divvy/cluster/lookup/providers"
-	"github.com/divvy-collector/divvy/cluster/lookup/providers/clouds"
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/topology"
@@ -38,7 +37,7 @@ func findKubernetes(cfg build.ZoneConfig) (api kube.Config, ok bool) {
 
 // peerProviders returns the providers of --cluster.discover-peers that package lookup lacks.
 func peerProviders() map[string]lookup.Provider {
-	providers := clouds.Providers()
-	providers[kubelookup.Name] = kubelookup.Provider()
+	providers := kubelookup.Clouds()
+	providers[kubelookup.KubernetesName] = kubelookup.Kubernetes()
 	return providers
 }

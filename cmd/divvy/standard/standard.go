@@ -7,8 +7,8 @@ import (
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/editors/assist"
 	"github.com/divvy-collector/divvy/editors/lsp"
-	"github.com/divvy-collector/divvy/exporters/connguard/sqlguard"
-	"github.com/divvy-collector/divvy/kube/topology/endpoints"
+	"github.com/divvy-collector/divvy/exporters/connguard"
+	"github.com/divvy-collector/divvy/kube/topology"
 	"github.com/divvy-collector/divvy/otel/otlpclient"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -19,7 +19,7 @@ func Variant(kinds []component.Kind) build.Variant {
 	return build.Variant{
 		Kinds:          kinds,
 		PeerProviders:  peerProviders(),
-		ListEndpoints:  endpoints.List,
+		ListEndpoints:  topology.ListEndpoints,
 		NewZoneWatcher: newZoneWatcher,
 		RedirectLog:    redirectKubernetesLog,
 		ServeEditor:    serveEditor,
@@ -34,7 +34,7 @@ func serveEditor(cfg build.EditorConfig) error {
 // ConfigureLibraries changes the registries of libraries. They belong to the whole process, so the
 // packages leave this to the program, which calls it once, before it uses any of them.
 func ConfigureLibraries() {
-	sqlguard.ReplaceDrivers()
+	connguard.ReplaceDrivers()
 	servers.LimitZstdWindow()
 	otlpclient.RegisterGzip()
 

@@ -4,46 +4,45 @@ package platforms
 
 import (
 	"github.com/divvy-collector/divvy/components/discovery"
-	"github.com/divvy-collector/divvy/components/discovery/platforms/finders"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Kinds returns the discovery component types, sorted by name.
 func Kinds() []component.Kind {
 	return []component.Kind{
-		newRegistryKind[finders.AWS]("discovery.aws"),
-		newRegistryKind[finders.Azure]("discovery.azure"),
-		newRegistryKind[finders.Consul]("discovery.consul"),
-		newRegistryKind[finders.ConsulAgent]("discovery.consulagent"),
+		newRegistryKind[AWS]("discovery.aws"),
+		newRegistryKind[Azure]("discovery.azure"),
+		newRegistryKind[Consul]("discovery.consul"),
+		newRegistryKind[ConsulAgent]("discovery.consulagent"),
 		discovery.Deduplicate(),
-		newRegistryKind[finders.DigitalOcean]("discovery.digitalocean"),
+		newRegistryKind[DigitalOcean]("discovery.digitalocean"),
 		discovery.DNS(),
 		discovery.NewTargetsKind("discovery.docker", newDiscoveryDocker),
-		newRegistryKind[finders.Swarm]("discovery.dockerswarm"),
-		newRegistryKind[finders.EC2]("discovery.ec2"),
-		newRegistryKind[finders.Eureka]("discovery.eureka"),
+		newRegistryKind[Swarm]("discovery.dockerswarm"),
+		newRegistryKind[EC2]("discovery.ec2"),
+		newRegistryKind[Eureka]("discovery.eureka"),
 		discovery.File(),
-		newRegistryKind[finders.GCE]("discovery.gce"),
-		newRegistryKind[finders.Hetzner]("discovery.hetzner"),
+		newRegistryKind[GCE]("discovery.gce"),
+		newRegistryKind[Hetzner]("discovery.hetzner"),
 		discovery.HTTP(),
-		newRegistryKind[finders.IONOS]("discovery.ionos"),
+		newRegistryKind[IONOS]("discovery.ionos"),
 		discovery.NewTargetsKind("discovery.kubelet", discovery.NewFinder(kubeletSDArguments.buildConfig)),
 		newKubernetesKind(),
-		newRegistryKind[finders.Kuma]("discovery.kuma"),
-		newRegistryKind[finders.Lightsail]("discovery.lightsail"),
-		newRegistryKind[finders.Linode]("discovery.linode"),
-		newRegistryKind[finders.Marathon]("discovery.marathon"),
-		newRegistryKind[finders.Nerve]("discovery.nerve"),
-		newRegistryKind[finders.Nomad]("discovery.nomad"),
-		newRegistryKind[finders.OpenStack]("discovery.openstack").WatchCredentials(),
-		newRegistryKind[finders.OVHCloud]("discovery.ovhcloud"),
-		newRegistryKind[finders.Process]("discovery.process"),
-		newRegistryKind[finders.PuppetDB]("discovery.puppetdb"),
+		newRegistryKind[Kuma]("discovery.kuma"),
+		newRegistryKind[Lightsail]("discovery.lightsail"),
+		newRegistryKind[Linode]("discovery.linode"),
+		newRegistryKind[Marathon]("discovery.marathon"),
+		newRegistryKind[Nerve]("discovery.nerve"),
+		newRegistryKind[Nomad]("discovery.nomad"),
+		newRegistryKind[OpenStack]("discovery.openstack").WatchCredentials(),
+		newRegistryKind[OVHCloud]("discovery.ovhcloud"),
+		newRegistryKind[Process]("discovery.process"),
+		newRegistryKind[PuppetDB]("discovery.puppetdb"),
 		discovery.Relabel(),
-		newRegistryKind[finders.Scaleway]("discovery.scaleway"),
-		newRegistryKind[finders.Serverset]("discovery.serverset"),
-		newRegistryKind[finders.Triton]("discovery.triton").WatchCredentials(),
-		newRegistryKind[finders.Uyuni]("discovery.uyuni"),
+		newRegistryKind[Scaleway]("discovery.scaleway"),
+		newRegistryKind[Serverset]("discovery.serverset"),
+		newRegistryKind[Triton]("discovery.triton").WatchCredentials(),
+		newRegistryKind[Uyuni]("discovery.uyuni"),
 	}
 }
 
@@ -59,7 +58,7 @@ func newKubernetesKind() component.Kind {
 	return k
 }
 
-// newRegistryKind returns a component type whose arguments are declared in package finders.
-func newRegistryKind[A finders.Arguments](name string) component.Kind {
-	return discovery.NewTargetsKind(name, discovery.NewFinder(finders.Source[A]))
+// newRegistryKind returns a component type whose arguments are declared in package platforms.
+func newRegistryKind[A Arguments](name string) component.Kind {
+	return discovery.NewTargetsKind(name, discovery.NewFinder(Source[A]))
 }

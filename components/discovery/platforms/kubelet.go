@@ -8,7 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/kube/targets/kubelet"
+	"github.com/divvy-collector/divvy/kube/targets"
 )
 
 // kubeletSDArguments are the arguments of discovery.kubelet: the pods of one node, from its
@@ -35,7 +35,7 @@ func (a *kubeletSDArguments) Validate() error {
 }
 
 func (a kubeletSDArguments) buildConfig() sd.Config {
-	return &kubelet.Config{
+	return &targets.KubeletConfig{
 		URL:        string(a.URL),
 		Every:      a.RefreshInterval,
 		HTTP:       a.HTTP.Prometheus(),

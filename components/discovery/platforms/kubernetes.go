@@ -128,5 +128,5 @@ func (a kubernetesSDArguments) buildConfig(sharing *targets.Sharing) sd.Config {
 	if !a.SharesDiscovery() {
 		sharing = nil
 	}
-	return targets.Config{SDConfig: out, API: a.Client.Kube(), Sharing: sharing}
+	return targets.PodConfig{SDConfig: out, API: a.Client.Kube(), Sharing: sharing}
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/cluster/owner/hostshare"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/discovery"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/targets"
@@ -30,7 +30,7 @@ type kubernetesFinder struct {
 	access *cell.Cell[kubernetesAccess]
 	state  component.Condition
 
-	sharing *cell.Cell[hostshare.Status]
+	sharing *cell.Cell[owner.SharingStatus]
 }
 
 // kubernetesAccess holds the list requests that must be permitted, and the client that sends them.
@@ -66,7 +66,7 @@ func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (compone
 		return nil, err
 	}
 
-	k := &kubernetesFinder{log: env.Log, access: cell.New(access), sharing: cell.New(hostshare.Status{})}
+	k := &kubernetesFinder{log: env.Log, access: cell.New(access), sharing: cell.New(owner.SharingStatus{})}
 	k.state.Set(component.Healthy, "not connected yet")
 
 	sharing := &targets.Sharing{Node: env.Sharing, Report: k.sharing.Set}
@@ -232,9 +232,9 @@ func (k *kubernetesFinder) accessError() error {
 }
 
 // SharingStatus implements component.SharedDiscoverer.
-func (k *kubernetesFinder) SharingStatus() hostshare.Status {
+func (k *kubernetesFinder) SharingStatus() owner.SharingStatus {
 	if !k.access.Load().isShared {
-		return hostshare.Status{}
+		return owner.SharingStatus{}
 	}
 	return k.sharing.Load()
 }

@@ -27,7 +27,6 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // A Source is an exporter configured with one set of arguments.
@@ -54,7 +53,7 @@ const MaxInFlightScrapes = 3
 const StopTimeout = time.Second
 
 // NewKind returns the component type prometheus.exporter.NAME, whose source must only read.
-func NewKind[A any](name string, open func(component.Env, A) (*Source, error), traits ...trait.Set) component.Kind {
+func NewKind[A any](name string, open func(component.Env, A) (*Source, error), traits ...component.Traits) component.Kind {
 	return component.Of[A, Exports]("prometheus.exporter."+name, func(env component.Env, a A) (component.Instance[A], error) {
 		e := &adapter[A]{env: env, name: name, open: open}
 		e.env.Log = slog.New(errorRecorder{env.Log.Handler(), &e.outcome})
@@ -64,7 +63,7 @@ func NewKind[A any](name string, open func(component.Env, A) (*Source, error), t
 		}
 		e.first = e.latest
 		return e, nil
-	}).As(accounting.RoleExporter, append(traits, trait.OnlyReads)...).WatchCredentials()
+	}).As(accounting.RoleExporter, append(traits, component.OnlyReads)...).WatchCredentials()
 }
 
 // An adapter is a component instance that opens a source for each set of arguments.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -60,7 +60,7 @@ func BuildCommonLabels(env component.Env, name, instance string) map[string]stri
 		"__meta_component_name": "prometheus.exporter." + name,
 		"__meta_component_id":   env.ID,
 		"job":                   "integrations/" + name,
-		"instance":              HideCredentials(cmp.Or(alloyid.Translate(instance), getHostname())), // some use their ID
+		"instance":              HideCredentials(cmp.Or(telemetry.ToAlloyID(instance), getHostname())), // some use their ID
 	}
 }
 

@@ -17,19 +17,16 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/accounting/lasting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/exporters/node"
-	"github.com/divvy-collector/divvy/exporters/node/textfile"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 )
 
 // Unix returns the component type prometheus.exporter.unix, which exposes the host metrics of
 // node_exporter.
 func Unix() component.Kind {
 	return component.Of[UnixArguments, Exports]("prometheus.exporter.unix", newUnix).
-		As(accounting.RoleExporter, trait.OnlyReads)
+		As(accounting.RoleExporter, component.OnlyReads)
 }
 
 // A unixExporter serves the metrics of node_exporter. It has its own textfile collector, which is
@@ -46,8 +43,8 @@ type unixExporter struct {
 // A unixSource holds the collectors for one set of arguments.
 type unixSource struct {
 	node         *node.Node
-	files        textfile.Directory // "": none
-	countScrapes bool               // whether scrapes of the exporter are counted
+	files        node.TextfileDirectory // "": none
+	countScrapes bool                   // whether scrapes of the exporter are counted
 }
 
 func newUnix(env component.Env, a UnixArguments) (component.Instance[UnixArguments], error) {
@@ -79,7 +76,7 @@ func (e *unixExporter) Update(a UnixArguments) error {
 	s := a.BuildSettings()
 	next := &unixSource{countScrapes: a.IncludeExporterMetrics}
 	if i := slices.Index(s.Collectors, "textfile"); i >= 0 && a.Textfile.Directory != "" {
-		next.files = textfile.Directory(a.Textfile.Directory)
+		next.files = node.TextfileDirectory(a.Textfile.Directory)
 		s.Collectors = slices.Delete(s.Collectors, i, i+1)
 	}
 
@@ -106,7 +103,7 @@ func (e *unixExporter) watchCollectors(n *node.Node, lists CollectorLists) {
 	}
 
 	conditions := e.env.Flow.Ledger().Conditions()
-	conditions.Replace(condition.InputInvalid, lasting.Convert(unknown))
+	conditions.Replace(condition.InputInvalid, accounting.ConvertFaults(unknown))
 	conditions.Replace(condition.InputUnreadable, nil)
 
 	n.OnResult = func(name string, err error) {
@@ -171,7 +168,7 @@ func (e *unixExporter) Handler() http.Handler {
 }
 
 // readTextFiles returns the metrics in the text files, and logs each problem once.
-func (e *unixExporter) readTextFiles(files textfile.Directory) ([]*dto.MetricFamily, error) {
+func (e *unixExporter) readTextFiles(files node.TextfileDirectory) ([]*dto.MetricFamily, error) {
 	started := time.Now()
 	families, err := files.Gather(func(file, reason string) {
 		if _, logged := e.loggedFiles.LoadOrStore(file, reason); !logged {

@@ -18,7 +18,6 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kafka"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -62,21 +61,21 @@ func (s subscription) loadOptions(context.Context) ([]kgo.Opt, error) {
 type kafkaSource struct {
 	component.Condition
 	env     component.Env
-	source  *logbatch.Source
+	source  *logsource.Source
 	desired *cell.Cell[subscription]
 }
 
 func newKafkaSource(env component.Env) *kafkaSource {
 	return &kafkaSource{
 		env:     env,
-		source:  logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
+		source:  logsource.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
 		desired: cell.New(subscription{}),
 	}
 }
 
 // applyArguments sets the route, and completes and sets the subscription.
 func (k *kafkaSource) applyArguments(a consumerArguments, s subscription) {
-	k.source.SetRoute(logbatch.Route{
+	k.source.SetRoute(logsource.Route{
 		Next:         logs.Fanout(loki.Sinks(a.ForwardTo)),
 		Labels:       a.Labels,
 		Rules:        args.Rules(a.RelabelRules),

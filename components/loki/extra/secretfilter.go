@@ -10,16 +10,14 @@ import (
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secretfilter"
-	"github.com/divvy-collector/divvy/logs/secretfilter/rules"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SecretFilter returns the component type loki.secretfilter.
 func SecretFilter() component.Kind {
 	return component.Of[secretFilterArguments, secretFilterExports]("loki.secretfilter", newSecretFilter).
-		As(accounting.RoleProcessor, trait.RunsOffline).At(component.PublicPreview).Shows(live.Logs)
+		As(accounting.RoleProcessor, component.RunsOffline).At(component.PublicPreview).Shows(live.Logs)
 }
 
 // secretFilterArguments are the arguments of loki.secretfilter.
@@ -63,7 +61,7 @@ type secretFilterExports struct {
 // lokiSecretFilter implements loki.secretfilter.
 type lokiSecretFilter struct {
 	filter       *secretfilter.Filter
-	defaultRules *rules.Set // the built-in gitleaks rules; nil until first needed
+	defaultRules *secretfilter.RuleSet // the built-in gitleaks rules; nil until first needed
 }
 
 func newSecretFilter(env component.Env, a secretFilterArguments) (component.Instance[secretFilterArguments], error) {
@@ -108,13 +106,13 @@ func (f *lokiSecretFilter) buildConfig(a secretFilterArguments) (secretfilter.Co
 }
 
 // loadRules reads the named file on every call. If name is empty, it returns the default rules.
-func (f *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
+func (f *lokiSecretFilter) loadRules(name string) (set *secretfilter.RuleSet, err error) {
 	if name != "" {
-		return rules.Read(name)
+		return secretfilter.ReadRules(name)
 	}
 
 	if f.defaultRules == nil {
-		f.defaultRules, err = rules.Default()
+		f.defaultRules, err = secretfilter.DefaultRules()
 	}
 	return f.defaultRules, err
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/docker"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -30,7 +29,7 @@ import (
 // SourceDocker returns the component type loki.source.docker.
 func SourceDocker() component.Kind {
 	return component.Of[dockerArguments, component.None]("loki.source.docker", newSourceDocker).
-		As(accounting.RoleSource, trait.OnlyReads, trait.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions).Shows(live.Logs)
 }
 
 // dockerArguments are the arguments of loki.source.docker.
@@ -180,7 +179,7 @@ func (d *sourceDocker) Update(a dockerArguments) error {
 // Health reports why logs cannot be read.
 func (d *sourceDocker) Health() component.Health {
 	h := component.Health{State: component.Unhealthy}
-	if problem := d.source.Trouble(); problem != "" {
+	if problem := d.source.Fault(); problem != "" {
 		h.Message = "cannot read logs: " + problem
 	} else {
 		h = summariseContainers(d.source.Statuses())

@@ -21,8 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kubepods"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -30,7 +29,7 @@ import (
 // SourceKubernetes returns the component type loki.source.kubernetes.
 func SourceKubernetes() component.Kind {
 	return component.Of[podsArguments, component.None]("loki.source.kubernetes", newSourceKubernetes).
-		As(accounting.RoleSource, trait.OnlyReads, trait.NamesLogJob, trait.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.NamesLogJob, component.StoresPositions).Shows(live.Logs)
 }
 
 // podsArguments are the arguments of loki.source.kubernetes.
@@ -75,7 +74,7 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 
 // Update applies new arguments without interrupting containers that remain targets.
 func (k *sourceKubernetes) Update(a podsArguments) error {
-	list, ignored := k.lister.List(args.ViewTargets(a.Targets), alloyid.Translate(k.env.ID), false)
+	list, ignored := k.lister.List(args.ViewTargets(a.Targets), telemetry.ToAlloyID(k.env.ID), false)
 	if ignored > 0 && k.ignored == 0 {
 		k.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"",
 			"targets", ignored)

@@ -17,7 +17,6 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kubeevents"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -25,7 +24,7 @@ import (
 // SourceKubernetesEvents returns the component type loki.source.kubernetes_events.
 func SourceKubernetesEvents() component.Kind {
 	return component.Of[eventsArguments, component.None]("loki.source.kubernetes_events", newSourceEvents).
-		As(accounting.RoleSource, trait.OnlyReads, trait.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions).Shows(live.Logs)
 }
 
 // eventsArguments are the arguments of loki.source.kubernetes_events.

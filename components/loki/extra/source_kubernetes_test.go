@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/components/loki/lokitest"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
+	"github.com/divvy-collector/divvy/testkit/kubefake"
 )
 
 const podsBody = `
@@ -41,7 +41,7 @@ clustering {
 // The component reads container logs with the labels of its targets, and reports missing
 // permissions.
 func TestSourceKubernetes(t *testing.T) {
-	api, lines := kubeletfake.New(), make(channelSink, 100)
+	api, lines := kubefake.NewKubelet(), make(channelSink, 100)
 	web := httptest.NewServer(api)
 	defer web.Close()
 	c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]

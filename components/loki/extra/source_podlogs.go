@@ -16,18 +16,15 @@ import (
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kubepods"
-	"github.com/divvy-collector/divvy/logs/kubepods/podlogs"
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/component/trait"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/alloyid"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SourcePodLogs returns the component type loki.source.podlogs.
 func SourcePodLogs() component.Kind {
 	return component.Of[podLogsArguments, component.None]("loki.source.podlogs", newSourcePodLogs).
-		As(accounting.RoleSource, trait.OnlyReads, trait.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions).Shows(live.Logs)
 }
 
 // podLogsArguments are the arguments of loki.source.podlogs.
@@ -77,7 +74,7 @@ func (a *podLogsArguments) Validate() error {
 // A sourcePodLogs implements loki.source.podlogs.
 type sourcePodLogs struct {
 	*podLogs
-	finder     podlogs.Finder
+	finder     kubepods.PodLogsFinder
 	discovered atomic.Bool // the finder has published targets
 
 	updateMu sync.Mutex // held while the engine's targets or arguments are updated
@@ -117,7 +114,7 @@ func (l *sourcePodLogs) Update(a podLogsArguments) error {
 // applyLocked passes the discovered targets and the arguments to the engine. The caller must hold
 // updateMu.
 func (l *sourcePodLogs) applyLocked() error {
-	list, _ := l.lister.List(l.targets, alloyid.Translate(l.env.ID), l.args.KeepMeta)
+	list, _ := l.lister.List(l.targets, telemetry.ToAlloyID(l.env.ID), l.args.KeepMeta)
 	return l.applySettings(l.args.Client, l.args.Clustering.isEnabled(), kubepods.Settings{
 		List:    list,
 		Next:    logs.Fanout(loki.Sinks(l.args.ForwardTo)),
@@ -145,7 +142,7 @@ func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
 
 	objects, _ := l.args.Objects.Labels() // both were validated
 	namespaces, _ := l.args.Namespaces.Labels()
-	cfg := podlogs.Config{
+	cfg := kubepods.PodLogsConfig{
 		API:        l.api,
 		Objects:    objects.String(),
 		Namespaces: namespaces,

@@ -19,7 +19,6 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/testkit/kubefake"
-	"github.com/divvy-collector/divvy/testkit/kubefake/kubeletfake"
 )
 
 // The default arguments are valid without an API server, and conflicting client settings are
@@ -51,7 +50,7 @@ func TestPodLogsArguments(t *testing.T) {
 // The component reads the containers that a PodLogs object selects, and applies the object's
 // relabel rules.
 func TestSourcePodLogs(t *testing.T) {
-	kubelet := kubeletfake.New()
+	kubelet := kubefake.NewKubelet()
 	api := kubefake.Start(t)
 	lines := make(channelSink, 100)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/humanize/words"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // A Subject is the items of one unit in one component.
@@ -120,7 +120,7 @@ func formatRate(rate float64) string {
 	if rate < 10 {
 		return fmt.Sprintf("%.2g", rate)
 	}
-	return words.Number(int(rate + 0.5))
+	return humanize.Number(int(rate + 0.5))
 }
 
 // FindUnusual returns the changes of the current rates from the usual ones, given the flows of all

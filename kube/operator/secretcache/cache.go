@@ -4,7 +4,7 @@
 // watch secrets would expose all secrets of a namespace. They are refreshed every 30 seconds, or
 // less often if there are enough of them to load the API server.
 //
-// A Book serves lookups from memory, and returns ErrPending until the first response. Changed
+// A Cache serves lookups from memory, and returns ErrPending until the first response. Changed
 // returns the references whose result has changed. A transient error (no connection, too many
 // requests) leaves the last result in place.
 //
@@ -48,8 +48,8 @@ const (
 // An Ask fetches a secret or config map from the API server. Its errors name the requested object.
 type Ask func(ctx context.Context, r translate.Ref) (translate.Content, error)
 
-// A Book is a cache of secrets and config maps. It is safe for concurrent use.
-type Book struct {
+// A Cache holds secrets and config maps. It is safe for concurrent use.
+type Cache struct {
 	fetch    Ask
 	onChange func()
 	wake     chan struct{}
@@ -68,9 +68,9 @@ type cacheEntry struct {
 	inFlight bool
 }
 
-// New returns an empty Book, which calls changed whenever an entry changes.
-func New(fetch Ask, changed func()) *Book {
-	return &Book{
+// New returns an empty Cache, which calls changed whenever an entry changes.
+func New(fetch Ask, changed func()) *Cache {
+	return &Cache{
 		fetch:    fetch,
 		onChange: changed,
 		wake:     make(chan struct{}, 1),
@@ -81,7 +81,7 @@ func New(fetch Ask, changed func()) *Book {
 
 // Lookup returns the content of r or the error from fetching it. Before the first response it
 // returns ErrPending. It does not block.
-func (b *Book) Lookup(r translate.Ref) (translate.Content, error) {
+func (b *Cache) Lookup(r translate.Ref) (translate.Content, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -98,7 +98,7 @@ func (b *Book) Lookup(r translate.Ref) (translate.Content, error) {
 }
 
 // Changed returns the references that have changed since the last call.
-func (b *Book) Changed() []translate.Ref {
+func (b *Cache) Changed() []translate.Ref {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := slices.Collect(maps.Keys(b.dirty))
@@ -107,7 +107,7 @@ func (b *Book) Changed() []translate.Ref {
 }
 
 // Keep evicts the references for which used returns false.
-func (b *Book) Keep(used func(translate.Ref) bool) {
+func (b *Cache) Keep(used func(translate.Ref) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.entries, func(r translate.Ref, _ *cacheEntry) bool { return !used(r) })
@@ -115,10 +115,10 @@ func (b *Book) Keep(used func(translate.Ref) bool) {
 }
 
 // wakeRun makes Run check for entries that are due.
-func (b *Book) wakeRun() { syncs.Notify(b.wake) }
+func (b *Cache) wakeRun() { syncs.Notify(b.wake) }
 
 // Run fetches and refreshes the entries until ctx is done.
-func (b *Book) Run(ctx context.Context) {
+func (b *Cache) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 
@@ -151,7 +151,7 @@ func (b *Book) Run(ctx context.Context) {
 
 // claimNextDue returns a reference that is due and marks it as in flight. If there is none, it
 // returns the time to wait.
-func (b *Book) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
+func (b *Cache) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -170,7 +170,7 @@ func (b *Book) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
 }
 
 // refreshEntry fetches r and stores the result.
-func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
+func (b *Cache) refreshEntry(ctx context.Context, r translate.Ref) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	content, err := b.fetch(ctx, r)
@@ -201,7 +201,7 @@ func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
 }
 
 // refreshDelayLocked returns the time until the next request for an entry. The caller must hold mu.
-func (b *Book) refreshDelayLocked(final bool) time.Duration {
+func (b *Cache) refreshDelayLocked(final bool) time.Duration {
 	if !final {
 		return retryInterval
 	}

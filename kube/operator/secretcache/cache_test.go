@@ -48,8 +48,8 @@ func (s *fakeServer) setResponse(value string, err error) {
 
 var ref = translate.Ref{Namespace: "shop", Name: "c"}
 
-// runWithCache calls f with a running Book, in fake time.
-func runWithCache(t *testing.T, f func(t *testing.T, s *fakeServer, b *Book)) {
+// runWithCache calls f with a running Cache, in fake time.
+func runWithCache(t *testing.T, f func(t *testing.T, s *fakeServer, b *Cache)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeServer{value: "one"}
 		b := New(s.fetch, func() {})
@@ -63,7 +63,7 @@ func runWithCache(t *testing.T, f func(t *testing.T, s *fakeServer, b *Book)) {
 }
 
 // checkLookup checks the cached result for ref, and whether it is reported as changed.
-func checkLookup(t *testing.T, b *Book, want string, wantChanged bool) {
+func checkLookup(t *testing.T, b *Cache, want string, wantChanged bool) {
 	t.Helper()
 	synctest.Wait()
 	c, err := b.Lookup(ref)
@@ -77,7 +77,7 @@ func checkLookup(t *testing.T, b *Book, want string, wantChanged bool) {
 }
 
 func TestLookupIsPendingUntilFetched(t *testing.T) {
-	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 		if _, err := b.Lookup(ref); !errors.Is(err, ErrPending) {
 			t.Errorf("the first lookup returned %v", err)
 		}
@@ -87,7 +87,7 @@ func TestLookupIsPendingUntilFetched(t *testing.T) {
 }
 
 func TestRefreshDetectsChange(t *testing.T) {
-	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 		_, _ = b.Lookup(ref)
 		checkLookup(t, b, "one", true)
 		s.setResponse("two", nil)
@@ -99,7 +99,7 @@ func TestRefreshDetectsChange(t *testing.T) {
 }
 
 func TestTransientErrorKeepsCachedContent(t *testing.T) {
-	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 		_, _ = b.Lookup(ref)
 		checkLookup(t, b, "one", true)
 		s.setResponse("", errors.New("no route"))
@@ -112,7 +112,7 @@ func TestTransientErrorKeepsCachedContent(t *testing.T) {
 }
 
 func TestLookupStaysPendingAfterTransientError(t *testing.T) {
-	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 		s.setResponse("", errors.New("no route"))
 		_, _ = b.Lookup(ref)
 		synctest.Wait()
@@ -129,7 +129,7 @@ func TestLookupStaysPendingAfterTransientError(t *testing.T) {
 func TestNotFoundAndForbiddenReplaceCachedContent(t *testing.T) {
 	resource := schema.GroupResource{Resource: "secrets"}
 	for _, err := range []error{apierrors.NewNotFound(resource, "c"), apierrors.NewForbidden(resource, "c", nil)} {
-		runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+		runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 			_, _ = b.Lookup(ref)
 			checkLookup(t, b, "one", true)
 			s.setResponse("", err)
@@ -143,7 +143,7 @@ func TestNotFoundAndForbiddenReplaceCachedContent(t *testing.T) {
 }
 
 func TestUnusedReferencesAreEvicted(t *testing.T) {
-	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 		_, _ = b.Lookup(ref)
 		checkLookup(t, b, "one", true)
 		b.Keep(func(translate.Ref) bool { return false })
@@ -157,7 +157,7 @@ func TestUnusedReferencesAreEvicted(t *testing.T) {
 // After the first fetches, the API server receives at most five requests per second on average,
 // regardless of the number of references.
 func TestRefreshesAreRateLimited(t *testing.T) {
-	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Cache) {
 		const n = 1000
 		for i := range n {
 			_, _ = b.Lookup(translate.Ref{Name: fmt.Sprint(i)})

@@ -1,4 +1,4 @@
-// Package sourcetest records the lines of a logbatch.Source for tests.
+// Package sourcetest records the lines of a logsource.Source for tests.
 package sourcetest
 
 import (
@@ -14,7 +14,6 @@ import (
 
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/logsource"
-	"github.com/divvy-collector/divvy/logs/logsource/logbatch"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -27,14 +26,14 @@ type Sink struct {
 }
 
 // NewSource returns a Source whose route leads to a new Sink. Its rules turn each label __NAME into NAME.
-func NewSource(flow *live.Flow) (*logbatch.Source, *Sink) {
+func NewSource(flow *live.Flow) (*logsource.Source, *Sink) {
 	rule := relabel.DefaultRelabelConfig
 	rule.Action = relabel.LabelMap
 	rule.Regex = relabel.MustNewRegexp("__(.*[^_])")
 
 	sink := &Sink{}
-	source := logbatch.NewSource(logsource.Config{Flow: flow})
-	source.SetRoute(logbatch.Route{Next: sink, Rules: []*relabel.Config{&rule}, IncomingTime: true})
+	source := logsource.NewSource(logsource.Config{Flow: flow})
+	source.SetRoute(logsource.Route{Next: sink, Rules: []*relabel.Config{&rule}, IncomingTime: true})
 	return source, sink
 }
 

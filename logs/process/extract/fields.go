@@ -1,5 +1,5 @@
-// Package extract finds values in JSON objects without decoding them. It finds all requested values
-// in one pass over the text, without allocating.
+// Package extract finds values in JSON objects, logfmt and patterns without decoding the line. It
+// finds all requested values of an object in one pass over the text, without allocating.
 //
 //	p := &extract.Paths{}
 //	level, user := p.Add("level"), p.Add("user", "name")

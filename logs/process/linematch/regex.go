@@ -1,4 +1,5 @@
-// Package linematch matches regular expressions against lines, with a fast check for literals first.
+// Package linematch matches regular expressions and the selectors of stage.match against lines, with a
+// fast check for literals first.
 //
 // Package regexp takes microseconds to reject a line, and most lines do not match. Most
 // expressions, however, require a literal: every match of `GET /(healthz|readyz)` contains

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // A Tenant is the number of a tenant in one Table, or 0 for none. It is valid while a series has it.
@@ -20,7 +19,7 @@ func (t *Table) internTenantsLocked(names []string) []Tenant {
 	tenants := make([]Tenant, t.variants)
 	for v, name := range names {
 		if name != "" {
-			tenants[v] = Tenant(t.pairs.intern(tenancy.Label, name) + 1)
+			tenants[v] = Tenant(t.pairs.intern(telemetry.TenantLabel, name) + 1)
 		}
 	}
 	return tenants

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 )
 
 // A destination identifies the connections that a request may use.
@@ -67,7 +67,7 @@ func (l *Loop) openConn(ctx context.Context, to destination) (*conn, error) {
 	c := &conn{fd: fd, to: to, connectedAt: time.Now().UnixNano()}
 	if to.tls != nil {
 		c.transport = &transport{Conn: nc, fd: fd}
-		c.tls, err = tlsclient.Handshake(ctx, c.transport, to.addr, to.tls)
+		c.tls, err = http1.Handshake(ctx, c.transport, to.addr, to.tls)
 		if err != nil {
 			closeDescriptor(fd)
 			return nil, err

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 )
 
 // headroomBytes is added to the expected body size, for the head and for slight growth.
@@ -64,9 +64,9 @@ func classifyConnError(c *conn, err error) error {
 	isEOF := err == nil || errors.Is(err, io.EOF)
 
 	switch {
-	case isFirst && tlsclient.IsAlert(err):
+	case isFirst && http1.IsAlert(err):
 		return err
-	case isFirst && tlsclient.MayRequireHTTP2(c.tls):
+	case isFirst && http1.MayRequireHTTP2(c.tls):
 		return ErrUnusual
 	case len(c.buf) == 0 && isEOF:
 		return errServerClosed
@@ -105,7 +105,7 @@ func (c *conn) parseResponse() (done bool, err error) {
 		if c.bodyStart == 0 {
 			return false, err
 		}
-		if c.tls != nil && tlsclient.IsVersionRejected(c.head.Code) {
+		if c.tls != nil && http1.IsVersionRejected(c.head.Code) {
 			return false, ErrUnusual
 		}
 		c.bodyEnd = c.bodyStart

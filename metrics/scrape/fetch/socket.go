@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
+	"github.com/divvy-collector/divvy/base/http1"
 )
 
 // A socket is the part of a connection that outlives a request. Its methods never block.
@@ -35,7 +35,7 @@ var errLongRequest = errors.New("request is too long for one write")
 func writeAll(fd int, b []byte) error {
 	n, err := writeRaw(fd, b)
 	isShort := err == nil && n < len(b)
-	if isShort || errors.Is(err, tlsclient.ErrWouldBlock) {
+	if isShort || errors.Is(err, http1.ErrWouldBlock) {
 		return errLongRequest
 	}
 	return err
@@ -51,7 +51,7 @@ func (s *socket) readResponse(b []byte) (n int, arrived int64, err error) {
 	switch {
 	case n > 0, errors.Is(err, io.EOF): // the next call repeats an error
 		err = nil
-	case errors.Is(err, tlsclient.ErrWouldBlock):
+	case errors.Is(err, http1.ErrWouldBlock):
 		err = errWouldBlock
 	}
 	return n, s.transport.arrived, err
@@ -67,7 +67,7 @@ func (s *socket) isDrained() bool {
 	s.transport.paused = true
 	_, err := s.tls.Read(s.transport.probe[:])
 	s.transport.paused = false
-	return errors.Is(err, tlsclient.ErrWouldBlock)
+	return errors.Is(err, http1.ErrWouldBlock)
 }
 
 func (s *socket) close() {
@@ -87,13 +87,13 @@ type transport struct {
 	probe   [1]byte
 }
 
-// Read returns tlsclient.ErrWouldBlock if no data has arrived.
+// Read returns http1.ErrWouldBlock if no data has arrived.
 func (t *transport) Read(b []byte) (int, error) {
 	if t.Conn != nil {
 		return t.Conn.Read(b)
 	}
 	if t.paused {
-		return 0, tlsclient.ErrWouldBlock
+		return 0, http1.ErrWouldBlock
 	}
 
 	n, arrived, err := readTimestamped(t.fd, b)
@@ -103,7 +103,7 @@ func (t *transport) Read(b []byte) (int, error) {
 	case err == nil:
 		err = io.EOF
 	case errors.Is(err, errWouldBlock):
-		err = tlsclient.ErrWouldBlock
+		err = http1.ErrWouldBlock
 	}
 	return n, err
 }

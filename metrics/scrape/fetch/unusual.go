@@ -11,7 +11,6 @@ import (
 	"os"
 
 	"github.com/divvy-collector/divvy/base/http1"
-	"github.com/divvy-collector/divvy/base/http1/tlsclient"
 )
 
 // detachConn removes a connection with an unusual head from the loop. A goroutine reads its response
@@ -52,7 +51,7 @@ func (l *Loop) readUnusual(s socket, head []byte, r *Request) (Page, error) {
 	if err != nil || resp.StatusCode/100 == 3 {
 		return Page{}, ErrUnusual
 	}
-	if s.tls != nil && tlsclient.RejectsHTTP1(s.tls, resp) {
+	if s.tls != nil && http1.RejectsHTTP1(s.tls, resp) {
 		return Page{}, ErrUnusual
 	}
 

@@ -40,7 +40,7 @@ type auditor struct {
 }
 
 // planAudits selects the audits of a scrape. key identifies the target.
-func (a *auditor) planAudits(m *Memory, key uint64) {
+func (a *auditor) planAudits(m *Cache, key uint64) {
 	a.lines = len(m.entries)
 	a.failed = false
 	a.damaged = 0
@@ -70,7 +70,7 @@ func (a *auditor) scheduleLine(i int) {
 
 // saveProgress stores the audit position in m. A due line that was missing from the page is
 // skipped.
-func (a *auditor) saveProgress(m *Memory) {
+func (a *auditor) saveProgress(m *Cache) {
 	if a.due >= 0 {
 		a.resumeAt++
 	}

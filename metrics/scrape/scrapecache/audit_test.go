@@ -288,7 +288,7 @@ func TestAuditAcceptsRuleChange(t *testing.T) {
 }
 
 func TestAuditorRotatesThroughAllLines(t *testing.T) {
-	a, m := auditor{every: 2}, &Memory{entries: make([]entry, 4)}
+	a, m := auditor{every: 2}, &Cache{entries: make([]entry, 4)}
 	var got []int
 	for range 3 {
 		for a.planAudits(m, 0); a.due >= 0; a.advanceAudit() {

@@ -53,7 +53,7 @@ func (b *batchBuilder) appendWithStart(h telemetry.Handle, t, last int64, d *par
 }
 
 // appendFinalMarkers appends staleness markers for the series of m that e selects.
-func (b *batchBuilder) appendFinalMarkers(m *Memory, e Ending) {
+func (b *batchBuilder) appendFinalMarkers(m *Cache, e Ending) {
 	end := func(h telemetry.Handle) {
 		isKeptReport := !e.Reports && slices.Contains(m.reports.handles, h)
 		if h != telemetry.Dropped && !e.GoesOn[h] && !isKeptReport {

@@ -45,7 +45,7 @@ type testWalk struct {
 
 func newTestWalk(rules Rules, sink telemetry.Sink) *testWalk {
 	w := New(maphash.MakeSeed())
-	w.visit = &Visit{Rules: &rules, Memory: &Memory{}, Sink: sink, Check: func() error { return nil }}
+	w.visit = &Visit{Rules: &rules, Memory: &Cache{}, Sink: sink, Check: func() error { return nil }}
 	w.visit.Target = &Target{Labels: labels.FromStrings("instance", "a:80", "job", "j"), Interval: 10 * time.Second}
 	return &testWalk{Walk: w}
 }

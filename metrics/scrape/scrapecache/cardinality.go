@@ -25,7 +25,7 @@ const (
 	maxExamples = 32 // of the new series of one metric
 )
 
-// A cardinality is the part of a Memory that tracks the number of series.
+// A cardinality is the part of a Cache that tracks the number of series.
 type cardinality struct {
 	series        int32 // forwarded by the last scrape
 	baseline      int32 // the fewest exposed series since baselineSince

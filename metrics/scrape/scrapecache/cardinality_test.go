@@ -31,7 +31,7 @@ func newScraper(sink telemetry.Sink, limit uint, contentType string) *scraper {
 	rules := defaultRules()
 	rules.Limits.Series = limit
 	s := &scraper{New(maphash.MakeSeed()), Visit{
-		Rules: &rules, Memory: &Memory{}, Sink: sink, Time: time.Unix(1e9, 0), Page: fetch.Page{ContentType: contentType},
+		Rules: &rules, Memory: &Cache{}, Sink: sink, Time: time.Unix(1e9, 0), Page: fetch.Page{ContentType: contentType},
 		Target: &Target{Labels: labels.FromStrings("job", "j")}, Check: func() error { return nil },
 	}}
 	s.walk.auditor.every = 2
@@ -41,7 +41,7 @@ func newScraper(sink telemetry.Sink, limit uint, contentType string) *scraper {
 func (s *scraper) scrapePage(t *testing.T, page string) Result {
 	t.Helper()
 	s.visit.Page.Body, s.visit.Time = []byte(page+"# EOF\n"), s.visit.Time.Add(time.Minute)
-	r := s.walk.Take(&s.visit)
+	r := s.walk.AppendPage(&s.visit)
 	if r.Err != nil || !r.Kept || r.Damaged > 0 {
 		t.Fatalf("the scrape has the result %+v", r)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/rename"
 )
 
 // maxCollisionBytes bounds the labels that the search for a collision retains.
@@ -89,7 +88,7 @@ func listRulesOnPath(sink telemetry.Sink, h telemetry.Handle) (list []namedRule)
 	}
 
 	var rest []namedRule
-	if router, ok := sink.(rename.Router); ok {
+	if router, ok := sink.(telemetry.RenameRouter); ok {
 		router.Route(h, func(next telemetry.Sink, h telemetry.Handle) {
 			if rest == nil && h != telemetry.Dropped {
 				rest = listRulesOnPath(next, h)

@@ -5,7 +5,7 @@
 //	                        ▲                                            ▼
 //	                        └──────────────── Memory ◄────────────────commit
 //
-// The cache (Memory) has one entry per line of the target's last page, in order, with the hash of
+// A Cache has one entry per line of the target's last page, in order, with the hash of
 // the series text and the handle of the series in the sink. The next page is compared with it line
 // by line, so an unchanged line costs one hash and the parsing of a number. Labels are built,
 // validated and resolved once per series.
@@ -37,7 +37,7 @@
 //   - A zero sample at the start timestamp of a series is written only if no earlier scrape can
 //     have written a later sample.
 //   - The staleness markers for series that a reload has renamed follow the scrape in a batch of
-//     their own: see package rename.
+//     their own: see package telemetry.
 //
 // Invariant: a scrape is one batch, including its report series, and is appended completely or not
 // at all. The cached entries change only after the sink has accepted the batch.

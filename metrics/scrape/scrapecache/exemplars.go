@@ -54,7 +54,7 @@ func (f *exemplarFilter) readExemplars(p textparse.Parser, t int64, ofHistogram 
 
 // appendPending appends the new exemplars of the series h, in order. It returns the number of pending
 // exemplars if all are out of order, and otherwise 0.
-func (f *exemplarFilter) appendPending(b *batchBuilder, m *Memory, h telemetry.Handle) (outOfOrder int) {
+func (f *exemplarFilter) appendPending(b *batchBuilder, m *Cache, h telemetry.Handle) (outOfOrder int) {
 	slices.SortFunc(f.pending, exemplar.Compare)
 	for _, e := range f.pending {
 		if !f.appendExemplar(b, m, h, e) {
@@ -71,7 +71,7 @@ func (f *exemplarFilter) appendPending(b *batchBuilder, m *Memory, h telemetry.H
 
 // appendExemplar appends e unless it repeats the latest exemplar of the series or its labels are
 // too long. It returns false if e is out of order.
-func (f *exemplarFilter) appendExemplar(b *batchBuilder, m *Memory, h telemetry.Handle, e exemplar.Exemplar) bool {
+func (f *exemplarFilter) appendExemplar(b *batchBuilder, m *Cache, h telemetry.Handle, e exemplar.Exemplar) bool {
 	if isExemplarTooLong(e.Labels) {
 		return true
 	}

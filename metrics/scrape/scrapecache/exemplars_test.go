@@ -15,7 +15,7 @@ func TestExemplarFilterDropsRepeatedAndOldExemplars(t *testing.T) {
 			filter.pending = append(filter.pending, exemplar.Exemplar{Ts: ts, HasTs: true})
 		}
 		var b batchBuilder
-		if n := filter.appendPending(&b, &Memory{}, 1); n != wantOutOfOrder || len(b.Exemplars) != wantAppended {
+		if n := filter.appendPending(&b, &Cache{}, 1); n != wantOutOfOrder || len(b.Exemplars) != wantAppended {
 			t.Errorf("%v: %d appended, %d out of order", timestamps, len(b.Exemplars), n)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // ListFingerprints returns the fingerprints of the first series that is not dropped. That is usually up.
-func (m *Memory) ListFingerprints() []duplicates.Fingerprint {
+func (m *Cache) ListFingerprints() []duplicates.Fingerprint {
 	for _, h := range m.reports.handles {
 		if h != telemetry.Dropped {
 			return duplicates.Trace(m.sink, h)

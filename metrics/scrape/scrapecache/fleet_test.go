@@ -36,7 +36,7 @@ func BenchmarkFleet(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			w := newTestWalk(defaultRules(), sink)
 			w.auditor.every = every
-			memories, pages := make([]Memory, targets), make([][]byte, targets)
+			memories, pages := make([]Cache, targets), make([][]byte, targets)
 			visit := func(i int) {
 				w.visit.Memory = &memories[i%targets]
 				if err := w.scrape(pages[i%targets], mediaText); err != nil || w.Total != series || w.auditor.damaged > 0 {
@@ -75,7 +75,7 @@ func BenchmarkShuffled(b *testing.B) {
 		}
 	}
 	w := newTestWalk(defaultRules(), &nullSink{})
-	var memories [20]Memory
+	var memories [20]Cache
 	began, n := processTime(), 0
 	for b.Loop() {
 		w.visit.Memory = &memories[n%20]

@@ -30,10 +30,10 @@ func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
 	target := &Target{Labels: labels.FromStrings("job", "j"), Interval: time.Second, Native: isSet(5), Classic: isSet(6), NHCB: isSet(7)}
 	w := New(maphash.MakeSeed())
 	sink := newRecorder()
-	memory := &Memory{}
+	memory := &Cache{}
 	for i := range 2 {
 		fuzztest.CheckAllocation(t, len(page), func() {
-			r := w.Take(&Visit{
+			r := w.AppendPage(&Visit{
 				Rules: &rules, Target: target, Memory: memory, Sink: sink, Start: time.Now(), Time: time.Unix(int64(1000+i), 0),
 				Page: fetch.Page{Body: page[:len(page):len(page)], ContentType: media}, Check: func() error { return nil },
 			})

@@ -34,7 +34,7 @@ type growthMeter struct {
 }
 
 // setBaseline makes the page cached in m the base of the measurement.
-func (g *growthMeter) setBaseline(m *Memory) {
+func (g *growthMeter) setBaseline(m *Cache) {
 	g.oldLines = len(m.entries)
 	g.oldBytes = int(m.pageBytes)
 }
@@ -96,7 +96,7 @@ func (g *growthMeter) forecastRest(samplesLeft int) int {
 }
 
 // commit records the size of an accepted page.
-func (g *growthMeter) commit(m *Memory) {
+func (g *growthMeter) commit(m *Cache) {
 	if size := len(g.page); size < g.oldBytes || g.hasPageGrown() {
 		m.pageBytes = uint32(min(size, 1<<31))
 	}

@@ -11,7 +11,7 @@ func TestGrowthMeterChargesOnlyNetGrowth(t *testing.T) {
 	f := func(pageBytes, lines, wantLines int) {
 		t.Helper()
 		g := growthMeter{page: make([]byte, pageBytes)}
-		g.setBaseline(&Memory{entries: make([]entry, 10), pageBytes: 100})
+		g.setBaseline(&Cache{entries: make([]entry, 10), pageBytes: 100})
 		for range 2 { // the second pass is free
 			g.discardPass()
 			for range 5 {

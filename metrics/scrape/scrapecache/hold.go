@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/rename"
 )
 
 // A Hold buffers the delayed sink calls of one target, in order. It is not safe for concurrent use;
@@ -17,7 +16,7 @@ type delayedCall struct {
 	sink        telemetry.Sink
 	batch       *telemetry.Batch
 	discardCopy func() // of the batch
-	change      *rename.Change
+	change      *telemetry.Renaming
 	handles     []telemetry.Handle
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
-	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache/inflate"
 )
 
 // errZstd is clearer than the parse error that such a body would cause.
@@ -22,7 +21,7 @@ const maxRetainedBytes = 16 << 20
 
 // An inflater decompresses bodies into a reusable buffer, within the memory budget.
 type inflater struct {
-	decoder  *inflate.Decoder // nil until the first compressed body
+	decoder  *GzipDecoder // nil until the first compressed body
 	buf      []byte
 	reserved memory.Reservation // for buf, until release
 	rejected bool               // the budget has rejected the current body
@@ -45,7 +44,7 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 	body := v.Page.Body
 	deadline := v.Start.Add(v.Target.Timeout + v.Page.Waited)
 	if i.decoder == nil {
-		i.decoder = new(inflate.Decoder)
+		i.decoder = new(GzipDecoder)
 	}
 
 	i.reserved = v.Budget.ReserveForScrape()
@@ -56,8 +55,8 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 		i.reserved.Force(size)
 	}
 
-	b, err := i.decoder.Gzip(i.buf, body, inflate.Bounds{Bytes: size, Deadline: deadline})
-	for errors.Is(err, inflate.ErrLimit) && size < limit {
+	b, err := i.decoder.Gzip(i.buf, body, GzipBounds{Bytes: size, Deadline: deadline})
+	for errors.Is(err, ErrLimit) && size < limit {
 		// The last four bytes have the size, unless the body has several members.
 		size = min(limit, max(2*size, 1+int(binary.LittleEndian.Uint32(body[len(body)-4:]))))
 		i.reserved.Release()
@@ -65,14 +64,14 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 			i.rejected = true
 			return nil, err
 		}
-		b, err = i.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+		b, err = i.decoder.Gzip(b, body, GzipBounds{Bytes: size, Deadline: deadline})
 	}
 	i.buf = b
 
 	switch {
-	case errors.Is(err, inflate.ErrLimit):
+	case errors.Is(err, ErrLimit):
 		return nil, fetch.ErrBodyLimit
-	case errors.Is(err, inflate.ErrLate):
+	case errors.Is(err, ErrLate):
 		return nil, fmt.Errorf("%w (scrape_timeout: %s)", err, v.Target.Timeout)
 	case err != nil:
 		return nil, fmt.Errorf("inflate body: %w", err)

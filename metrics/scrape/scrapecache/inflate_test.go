@@ -21,7 +21,7 @@ func TestInflaterLimitsDecompressedSize(t *testing.T) {
 		t.Helper()
 		defer z.release(false)
 		got, err := z.decodeBody(&Visit{
-			Rules: &Rules{Limits: Limits{BodyBytes: limit}}, Target: &Target{Timeout: time.Hour}, Memory: &Memory{},
+			Rules: &Rules{Limits: Limits{BodyBytes: limit}}, Target: &Target{Timeout: time.Hour}, Memory: &Cache{},
 			Start: time.Now(), Page: fetch.Page{Body: body.Bytes(), Encoding: fetch.Gzip},
 		})
 		if len(got) != wantBytes || !errors.Is(err, wantErr) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 var errNoName = errors.New("metric name is missing")
@@ -54,15 +53,15 @@ func (r *Rules) describeInvalid(lset telemetry.Labels) string {
 func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels {
 	lb := labels.NewBuilder(lset)
 	var renamed []labels.Label
-	if own := lset.Get(tenancy.Label); own != "" {
-		renamed = append(renamed, labels.Label{Name: tenancy.Label, Value: own})
-		lset = lb.Del(tenancy.Label).Labels()
+	if own := lset.Get(telemetry.TenantLabel); own != "" {
+		renamed = append(renamed, labels.Label{Name: telemetry.TenantLabel, Value: own})
+		lset = lb.Del(telemetry.TenantLabel).Labels()
 		lb.Reset(lset)
 	}
 
 	target.Range(func(l labels.Label) {
 		// An empty value must not remove the target's tenant either.
-		if honor && lset.Has(l.Name) && l.Name != tenancy.Label {
+		if honor && lset.Has(l.Name) && l.Name != telemetry.TenantLabel {
 			return
 		}
 		if val := lset.Get(l.Name); val != "" {

@@ -284,7 +284,7 @@ func (m *matcher) finishPage(b *batchBuilder, now int64) (damaged int) {
 
 // commit stores the entries of a finished page in cache, which takes over their handles. It returns
 // the handles that the caller must release; the slice is valid until the next pass.
-func (m *matcher) commit(cache *Memory) []telemetry.Handle {
+func (m *matcher) commit(cache *Cache) []telemetry.Handle {
 	if m.rebuilding {
 		cache.replaceEntries(m.next)
 	}

@@ -12,7 +12,7 @@ import (
 
 // matchPage makes one pass over a page with one series per letter, and returns the letters that
 // were resolved and the letters that were marked stale.
-func matchPage(m *matcher, cache *Memory, sink *recorder, page string) (resolved, stale string) {
+func matchPage(m *matcher, cache *Cache, sink *recorder, page string) (resolved, stale string) {
 	m.load(cache.entries, false, false)
 	m.discardPass(sink)
 	m.startPass()
@@ -35,7 +35,7 @@ func matchPage(m *matcher, cache *Memory, sink *recorder, page string) (resolved
 
 func TestMatcherFindsAddedAndRemovedSeries(t *testing.T) {
 	m := newMatcher(maphash.MakeSeed())
-	cache := &Memory{}
+	cache := &Cache{}
 	sink := newRecorder()
 	f := func(page, wantResolved, wantStale string) {
 		t.Helper()
@@ -54,7 +54,7 @@ func TestMatcherFindsAddedAndRemovedSeries(t *testing.T) {
 
 func TestDiscardedPassLeavesCacheAndSinkUnchanged(t *testing.T) {
 	m := newMatcher(maphash.MakeSeed())
-	cache := &Memory{}
+	cache := &Cache{}
 	sink := newRecorder()
 	matchPage(&m, cache, sink, "ab")
 	m.commit(cache)

@@ -7,9 +7,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Memory is the scrape cache of one target. The zero Memory represents a target that was never
+// A Cache is the scrape cache of one target. The zero Cache represents a target that was never
 // scraped. It is not safe for concurrent use.
-type Memory struct {
+type Cache struct {
 	sink       telemetry.Sink  // issuer of the handles; nil: none yet
 	epoch      telemetry.Epoch // in which the entries were resolved
 	generation uint64          // of the Rules with which they were resolved
@@ -18,7 +18,7 @@ type Memory struct {
 
 	history  pageHistory
 	reports  reportCache
-	previous *Memory // the cache for the previous sink, until the first commit
+	previous *Cache // the cache for the previous sink, until the first commit
 
 	pageBytes uint32 // of the last page, decompressed; see growthMeter
 	drops     dropTable
@@ -34,20 +34,20 @@ type Memory struct {
 }
 
 // Forget releases all handles and empties the cache, without writing staleness markers.
-func (m *Memory) Forget() {
+func (m *Cache) Forget() {
 	if m.sink != nil {
 		m.sink.Release(m.Holds())
 	}
 	if m.previous != nil {
 		m.previous.Forget()
 	}
-	*m = Memory{lastT: m.lastT, history: pageHistory{since: m.history.since}}
+	*m = Cache{lastT: m.lastT, history: pageHistory{since: m.history.since}}
 }
 
 // switchSink empties the cache for another sink. The old handles stay held for endRenamed.
-func (m *Memory) switchSink(sink telemetry.Sink) {
+func (m *Cache) switchSink(sink telemetry.Sink) {
 	if m.sink != nil && m.previous == nil {
-		*m = Memory{lastT: m.lastT, history: pageHistory{since: m.history.since}, previous: new(*m)}
+		*m = Cache{lastT: m.lastT, history: pageHistory{since: m.history.since}, previous: new(*m)}
 	} else {
 		m.Forget()
 	}
@@ -55,7 +55,7 @@ func (m *Memory) switchSink(sink telemetry.Sink) {
 }
 
 // Holds lists the handles that m holds, once per reference.
-func (m *Memory) Holds() []telemetry.Handle {
+func (m *Cache) Holds() []telemetry.Handle {
 	list := m.listCurrent()
 	for _, r := range m.reports.old {
 		list = append(list, r.handle)
@@ -64,7 +64,7 @@ func (m *Memory) Holds() []telemetry.Handle {
 }
 
 // listCurrent returns the handles of the entries and of the report series.
-func (m *Memory) listCurrent() []telemetry.Handle {
+func (m *Cache) listCurrent() []telemetry.Handle {
 	list := slices.Clone(m.reports.handles)
 	for _, e := range m.entries {
 		if e.handle != telemetry.Dropped && e.isIntact() {
@@ -75,7 +75,7 @@ func (m *Memory) listCurrent() []telemetry.Handle {
 }
 
 // forEachTracked calls f for each series that would get a staleness marker.
-func (m *Memory) forEachTracked(f func(telemetry.Handle)) {
+func (m *Cache) forEachTracked(f func(telemetry.Handle)) {
 	for _, e := range m.entries {
 		if e.flags&(tracked|alias) == tracked && e.isIntact() {
 			f(e.handle)
@@ -85,7 +85,7 @@ func (m *Memory) forEachTracked(f func(telemetry.Handle)) {
 
 // replaceEntries stores a copy of entries, because the Walk reuses the slice for other targets. The
 // copy has little spare capacity.
-func (m *Memory) replaceEntries(entries []entry) {
+func (m *Cache) replaceEntries(entries []entry) {
 	if n := len(entries); cap(m.entries) < n || cap(m.entries) > 2*n+64 {
 		m.entries = make([]entry, 0, n)
 	}
@@ -95,7 +95,7 @@ func (m *Memory) replaceEntries(entries []entry) {
 
 // Resume prepares for scraping a target that other nodes may have scraped in the meantime. If the
 // previous owner is alive, it writes the staleness markers.
-func (m *Memory) Resume(resetLastScrape, previousOwnerAlive bool) {
+func (m *Cache) Resume(resetLastScrape, previousOwnerAlive bool) {
 	if resetLastScrape {
 		m.lastT = 0
 		m.history.since = 0
@@ -107,7 +107,7 @@ func (m *Memory) Resume(resetLastScrape, previousOwnerAlive bool) {
 }
 
 // untrackAll records that every series has been marked stale.
-func (m *Memory) untrackAll() {
+func (m *Cache) untrackAll() {
 	for i := range m.entries {
 		if e := &m.entries[i]; e.isIntact() {
 			e.setFlags(e.flags &^ tracked)
@@ -116,7 +116,7 @@ func (m *Memory) untrackAll() {
 }
 
 // storeLatest merges the timestamps and exemplars of a scrape into the cache.
-func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars map[telemetry.Handle]exemplarID) {
+func (m *Cache) storeLatest(timestamps map[telemetry.Handle]int64, exemplars map[telemetry.Handle]exemplarID) {
 	if m.timestamps == nil && len(timestamps) > 0 {
 		m.timestamps = map[telemetry.Handle]int64{}
 	}
@@ -128,20 +128,20 @@ func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars ma
 	maps.Copy(m.exemplars, exemplars)
 }
 
-func (m *Memory) isLatestTimestamp(h telemetry.Handle, t int64) bool {
+func (m *Cache) isLatestTimestamp(h telemetry.Handle, t int64) bool {
 	latest, ok := m.timestamps[h]
 	return ok && latest == t
 }
 
 // deleteLatest deletes the timestamp and exemplar of a released handle.
-func (m *Memory) deleteLatest(h telemetry.Handle) {
+func (m *Cache) deleteLatest(h telemetry.Handle) {
 	delete(m.timestamps, h)
 	delete(m.exemplars, h)
 }
 
 // findLastWrite returns the latest time at which the series h may have been written: its last
 // explicit timestamp, or else the target's last scrape, or else one interval ago or v.UnscrapedSince.
-func (m *Memory) findLastWrite(h telemetry.Handle, now int64, v *Visit) int64 {
+func (m *Cache) findLastWrite(h telemetry.Handle, now int64, v *Visit) int64 {
 	if last, ok := m.timestamps[h]; ok {
 		return last
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/rename"
 )
 
 // endRenamed appends the markers for the series that a reload has renamed. The entries of the scrape must be
@@ -27,7 +26,7 @@ func (w *Walk) endRenamed(failed bool) {
 
 	var source batchBuilder
 	source.setTarget(w.visit.Target)
-	change := rename.Change{
+	change := telemetry.Renaming{
 		Before:  before,
 		After:   m.sink,
 		Pairs:   pairs,
@@ -44,7 +43,7 @@ func (w *Walk) endRenamed(failed bool) {
 }
 
 // pairHandles matches the series of two caches of a target, which have different sinks.
-func pairHandles(before, after *Memory) (pairs []rename.Pair) {
+func pairHandles(before, after *Cache) (pairs []telemetry.RenamedPair) {
 	byText := make(map[uint64]telemetry.Handle, len(after.entries))
 	for _, e := range after.entries {
 		byText[e.hash] = e.handle
@@ -52,35 +51,35 @@ func pairHandles(before, after *Memory) (pairs []rename.Pair) {
 
 	for _, e := range before.entries {
 		if e.flags&(tracked|alias) == tracked && e.isIntact() {
-			pairs = append(pairs, rename.Pair{Before: e.handle, After: byText[e.hash]})
+			pairs = append(pairs, telemetry.RenamedPair{Before: e.handle, After: byText[e.hash]})
 		}
 	}
 	for i := range min(len(before.reports.handles), len(after.reports.handles)) {
-		pairs = append(pairs, rename.Pair{Before: before.reports.handles[i], After: after.reports.handles[i]})
+		pairs = append(pairs, telemetry.RenamedPair{Before: before.reports.handles[i], After: after.reports.handles[i]})
 	}
 	return pairs
 }
 
 // listContinued returns the series of a finished page that continue under another handle.
-func (m *matcher) listContinued() (pairs []rename.Pair) {
+func (m *matcher) listContinued() (pairs []telemetry.RenamedPair) {
 	if !m.rebuilding {
 		return nil
 	}
 
 	for before, after := range m.continued {
 		if before != after {
-			pairs = append(pairs, rename.Pair{Before: before, After: after})
+			pairs = append(pairs, telemetry.RenamedPair{Before: before, After: after})
 		}
 	}
 	return pairs
 }
 
 // listContinued returns the report series that continue under another handle.
-func (c *reportCache) listContinued() (pairs []rename.Pair) {
+func (c *reportCache) listContinued() (pairs []telemetry.RenamedPair) {
 	for _, r := range c.old {
 		isReplaced := r.handle != telemetry.Dropped && !slices.Contains(c.handles, r.handle)
 		if isReplaced && !c.hasEnded(r) {
-			pairs = append(pairs, rename.Pair{Before: r.handle, After: c.handles[r.index]})
+			pairs = append(pairs, telemetry.RenamedPair{Before: r.handle, After: c.handles[r.index]})
 		}
 	}
 	return pairs

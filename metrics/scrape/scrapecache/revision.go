@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/tenancy"
 )
 
 // A change of the sink's rules usually affects few series, but all of them must be found. The first
@@ -103,7 +102,7 @@ func (r *revisionFilter) affectsLine(l *exposition.Line, f *family) bool {
 func (r *revisionFilter) labelValue(l *exposition.Line, f *family, name string) string {
 	targetValue := r.target.Get(name)
 	overridesLine := targetValue != "" && !r.honorLabels
-	if overridesLine || name == tenancy.Label {
+	if overridesLine || name == telemetry.TenantLabel {
 		return targetValue
 	}
 

@@ -24,7 +24,7 @@ func (c *timestampChecker) discardPass() { clear(c.latest) }
 
 // tryAdvance records the explicit timestamp t for the series of e. It returns false if t is not
 // later than the previous sample.
-func (c *timestampChecker) tryAdvance(m *Memory, e *entry, t int64) bool {
+func (c *timestampChecker) tryAdvance(m *Cache, e *entry, t int64) bool {
 	last, known := c.latest[e.handle]
 	if !known {
 		last, known = m.timestamps[e.handle]

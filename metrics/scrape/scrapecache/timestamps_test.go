@@ -17,7 +17,7 @@ func TestTimestampsMustIncrease(t *testing.T) {
 		lastScrape   = 50
 	)
 	c := newTimestampChecker()
-	m := &Memory{lastT: lastScrape, timestamps: map[telemetry.Handle]int64{explicitSeries: lastExplicit}}
+	m := &Cache{lastT: lastScrape, timestamps: map[telemetry.Handle]int64{explicitSeries: lastExplicit}}
 	f := func(e entry, ts int64, want bool) {
 		t.Helper()
 		if got := c.tryAdvance(m, &e, ts); got != want {

@@ -18,7 +18,7 @@ type Visit struct {
 	Rules      *Rules
 	Generation uint64 // of Rules; after a change, series may have different labels
 	Target     *Target
-	Memory     *Memory // updated once the sink has accepted the batch
+	Memory     *Cache // updated once the sink has accepted the batch
 	Sink       telemetry.Sink
 	Hold       *Hold // delays the batch; nil: no delay
 

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Walk converts pages to batches, using each target's Memory of its previous page. It may read a
+// A Walk converts pages to batches, using each target's Cache of its previous page. It may read a
 // page in several passes, and changes the cached entries only after the sink has accepted the batch.
 //
 // A Walk holds scratch space and is reused for one target after another. It is not safe for
@@ -45,7 +45,7 @@ type Walk struct {
 	exemplars  exemplarFilter
 }
 
-// New returns a Walk that hashes lines with seed. Walks that share a Memory must use the same seed.
+// New returns a Walk that hashes lines with seed. Walks that share a Cache must use the same seed.
 func New(seed maphash.Seed) *Walk {
 	return &Walk{
 		builder:    labels.NewScratchBuilder(16),
@@ -61,9 +61,9 @@ var errRulesKeepChanging = errors.New("the receivers' rules kept changing")
 // maxAttempts bounds the attempts to append a scrape while the sink's rules keep changing.
 const maxAttempts = 5
 
-// Take converts a page, or a fetch error, into one batch that includes the report series, and
+// AppendPage converts a page, or a fetch error, into one batch that includes the report series, and
 // appends it. It retries if the sink's rules change meanwhile.
-func (w *Walk) Take(v *Visit) Result {
+func (w *Walk) AppendPage(v *Visit) Result {
 	w.visit = v
 	w.now = v.Time.UnixMilli()
 	defer w.detachTarget()
@@ -283,7 +283,7 @@ type Ending struct {
 
 // End marks the series in m stale and empties m. It returns the number of staleness markers
 // appended.
-func (w *Walk) End(m *Memory, e Ending) (n int, err error) {
+func (w *Walk) End(m *Cache, e Ending) (n int, err error) {
 	if m.sink == nil {
 		return 0, nil
 	}

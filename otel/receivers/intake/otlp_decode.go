@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/connect"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/otlpjson"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
 )
 
 // An encodedRequest is an OTLP request from either transport.
@@ -92,7 +92,7 @@ const formatLabel = "protobuf"
 func (in *otlpReceiver) consumeRequest(
 	ctx context.Context, r encodedRequest, reserved *memory.Reservation,
 ) (invalid *otlpjson.PartialError, err error) {
-	ctx = retrying.WithSender(ctx)
+	ctx = telemetry.WithSender(ctx)
 
 	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(connect.Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/otel/connect"
 	"github.com/divvy-collector/divvy/otel/store/record"
 	"github.com/divvy-collector/divvy/otel/wire"
-	"github.com/divvy-collector/divvy/telemetry/retrying"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // A Tracker tracks the spans in a sampler.
@@ -30,7 +30,7 @@ type Tracker interface {
 
 // A Queue holds spans until they expire or are cancelled.
 type Queue struct {
-	records *queue.Log
+	records *queue.Queue
 	log     *slog.Logger
 	tracker Tracker // may be nil
 
@@ -79,7 +79,7 @@ func (q *Queue) Append(ctx context.Context, d ptrace.Traces, hold time.Duration)
 	e := record.Entry{Signal: wire.Traces, Items: d.SpanCount(), Body: body}
 
 	write := q.records.Append
-	if retrying.HasSender(ctx) {
+	if telemetry.HasSender(ctx) {
 		write = q.records.AppendToDisk
 	}
 	return write(e.EncodeParts(head, e.Items)...)
@@ -163,7 +163,7 @@ func (q *Queue) Clear(ctx context.Context) {
 
 // readRemaining yields the records that are in the queue now. It appends an empty record to mark
 // their end, since Next would block for ever if the last of them is damaged.
-func readRemaining(ctx context.Context, records *queue.Log) iter.Seq[queue.Entry] {
+func readRemaining(ctx context.Context, records *queue.Queue) iter.Seq[queue.Entry] {
 	return func(yield func(queue.Entry) bool) {
 		end := records.End()
 		if err := records.Append(queue.Record{Kind: uint8(wire.Traces)}); err != nil {

@@ -54,7 +54,7 @@ func encodeTombstone(list []ptrace.Traces, end uint64) []byte {
 type tombstones map[uint64][]uint64
 
 // readTombstones returns the tombstones of a queue that does not run yet. It skips invalid ones.
-func readTombstones(log *queue.Log) tombstones {
+func readTombstones(log *queue.Queue) tombstones {
 	all := tombstones{}
 	log.Last(math.MaxInt64, func(rec queue.Record) {
 		_, _, n := protowire.ConsumeTag(rec.Payload)

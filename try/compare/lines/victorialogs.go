@@ -96,7 +96,7 @@ func decodeVictoriaPage(body []byte) (lines []compare.Line, err error) {
 	return lines, nil
 }
 
-// parseStream parses {a="1",b="2"}. Unlike selector.Parse, it preserves all white space in values.
+// parseStream parses {a="1",b="2"}. Unlike linematch.ParseSelector, it preserves all white space in values.
 func parseStream(text string) (labels.Labels, bool) {
 	set := map[string]string{}
 	for len(text) > len("{}") {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/testkit/testenv/integration"
+	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
 // asCommand makes the test binary act as ci.
@@ -141,7 +141,7 @@ func TestCheckCoversImporters(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs git and go test")
 	}
-	integration.Require(t, "Git")
+	testenv.RequireIntegration(t, "Git")
 	t.Parallel()
 	dir := t.TempDir()
 	writeFile(t, dir+"/go.mod", "module github.com/divvy-collector/divvy\ngo 1.27\n")
@@ -178,7 +178,7 @@ func TestN(t *testing.T) { if low.N != 1 { t.Fail() } }`)
 // A failed step fails the run, the later steps still run, and the summary lists
 // the repeated tests.
 func TestStepsAreSummarised(t *testing.T) {
-	integration.Require(t, "Make")
+	testenv.RequireIntegration(t, "Make")
 	t.Parallel()
 	here, err := os.Getwd()
 	if err != nil {
@@ -197,7 +197,7 @@ flaky:
 
 // Each target waits for the other to start.
 func TestJoinedStepsRunSideBySide(t *testing.T) {
-	integration.Require(t, "Make")
+	testenv.RequireIntegration(t, "Make")
 	t.Parallel()
 	dir := t.TempDir()
 	writeFile(t, dir+"/Makefile", `a:

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// This file holds the configurations and tests that divvy init writes.
+
+//go:embed *.alloy *.test.yaml
+var files embed.FS
+
+// listStarters returns the names of the configurations.
+func listStarters() []string { return []string{"host", "docker", "kubernetes", "otlp"} }
+
+// writeStarter creates a configuration and its test in dir, and returns their paths. It writes both files
+// or neither, and replaces none.
+func writeStarter(kind, dir string) (config, test string, err error) {
+	if !slices.Contains(listStarters(), kind) {
+		return "", "", fmt.Errorf("there is no configuration %q; use one of %s", kind, strings.Join(listStarters(), ", "))
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return "", "", err
+	}
+
+	config = filepath.Join(dir, kind+".alloy")
+	if err := createFile(config); err != nil {
+		return "", "", err
+	}
+
+	test = filepath.Join(dir, kind+".test.yaml")
+	if err := createFile(test); err != nil {
+		return "", "", errors.Join(err, os.Remove(config))
+	}
+	return config, test, nil
+}
+
+// createFile writes the embedded file with the same name to path, which must not exist.
+func createFile(path string) error {
+	content, err := files.ReadFile(filepath.Base(path))
+	if err != nil {
+		return err
+	}
+
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s exists, so nothing was written; move it, or name another directory", path)
+	}
+	if err != nil {
+		return err
+	}
+
+	_, err = f.Write(content)
+	err = errors.Join(err, f.Close())
+	if err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}

@@ -1,0 +1,33 @@
+package telemetry
+
+import (
+	"fmt"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// The code in tenancy*.go defines how a series names its tenant. Sources set the label, and remote write
+// turns it into the header.
+
+const (
+	// TenantLabel names the tenant of a series. It is not sent as a label.
+	TenantLabel = "__tenant_id__"
+
+	// TenantHeader names the tenant of a request, in canonical form.
+	TenantHeader = "X-Scope-Orgid"
+
+	// maxNameBytes is the limit of Cortex and Mimir.
+	maxNameBytes = 150
+)
+
+// ValidateTenant returns an error if a receiver would not get name unchanged in a header.
+func ValidateTenant(name string) error {
+	switch {
+	case name == "" || len(name) > maxNameBytes:
+		return fmt.Errorf("tenant %.40q has %d bytes: use 1 to %d", name, len(name), maxNameBytes)
+	case !httpguts.ValidHeaderFieldValue(name) || strings.Trim(name, " \t") != name:
+		return fmt.Errorf("tenant %q cannot be sent in a header: use one line without spaces at its ends", name)
+	}
+	return nil
+}
