@@ -46,7 +46,7 @@ func (st *store) recordLedgers(now time.Time) {
 	var longest time.Duration
 	for id := range ledgers {
 		if lister, ok := st.findComponentAs[component.Lister](id); ok {
-			intervals[id] = lister.Census().Interval
+			intervals[id] = lister.TargetSummary().Interval
 			longest = max(longest, intervals[id])
 		}
 	}

@@ -66,7 +66,7 @@ func (s *stage) lintItems(n *node, field string) {
 			continue
 		}
 
-		s.warn(n, component.Mistake{Path: []string{"id"}, Text: item.Description + text})
+		s.warn(n, component.ArgumentError{Path: []string{"id"}, Text: item.Description + text})
 		return
 	}
 }

@@ -26,16 +26,16 @@ func (s *stage) lint(n *node, args any) {
 }
 
 // warn adds a warning to the result of a dry run, or else logs it.
-func (s *stage) warn(n *node, m component.Mistake) {
+func (s *stage) warn(n *node, m component.ArgumentError) {
 	if s.dryRun {
-		s.addWarning(n.Locate(component.Defect{Mistake: m}))
+		s.addWarning(n.Locate(component.Defect{ArgumentError: m}))
 	} else {
 		s.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
 	}
 }
 
 // findLostSignals finds the outputs of OpenTelemetry whose component will reject their signal.
-func findLostSignals(n *node) (found []component.Mistake) {
+func findLostSignals(n *node) (found []component.ArgumentError) {
 	outputs := readOutputs(n.Block)
 	for _, signal := range slices.Sorted(maps.Keys(outputs)) {
 		for _, to := range n.dependencies {
@@ -51,7 +51,7 @@ func findLostSignals(n *node) (found []component.Mistake) {
 				continue
 			}
 
-			found = append(found, component.Mistake{
+			found = append(found, component.ArgumentError{
 				Path: []string{"output", signal},
 				Text: fmt.Sprintf("%s will reject %s, because %s", to.ID(), signal, reason),
 			})

@@ -209,7 +209,7 @@ func (st *store) hasQuietInputs(id string) bool {
 		return true
 	}
 	if lister, ok := st.findComponentAs[component.Lister](id); ok {
-		return lister.Census().Count > 0
+		return lister.TargetSummary().Count > 0
 	}
 
 	reader, ok := st.findComponentAs[component.Reader](id)

@@ -137,8 +137,8 @@ type Move struct {
 // Token returns the token that To gets.
 func (m Move) Token() owner.Token { return owner.Token{At: m.At, Zone: m.Zone} }
 
-// A Giant is a target whose load exceeds the fair share of every node, so no placement balances it.
-type Giant struct {
+// An OversizedTarget is a target whose load exceeds the fair share of every node, so no placement balances it.
+type OversizedTarget struct {
 	Key   owner.Key
 	Node  string
 	Load  Load
@@ -147,14 +147,14 @@ type Giant struct {
 
 // An Advice is the result of Plan.
 type Advice struct {
-	Busiest string
-	Worst   float64 // load of the busiest node, as a multiple of its fair share; Giants are capped at a fair share
-	After   float64 // the same after the moves
-	Loads   []Share // current load of each node, including the whole load of Giants
-	Moves   []Move
-	Giants  []Giant
-	Busy    []string // nodes that the moves relieve, busiest first; other nodes shed only to make room
-	Full    []string // nodes that are short of memory
+	Busiest          string
+	Worst            float64 // load of the busiest node, as a multiple of its fair share; OversizedTargets are capped at a fair share
+	After            float64 // the same after the moves
+	Loads            []Share // current load of each node, including the whole load of OversizedTargets
+	Moves            []Move
+	OversizedTargets []OversizedTarget
+	Busy             []string // nodes that the moves relieve, busiest first; other nodes shed only to make room
+	Full             []string // nodes that are short of memory
 }
 
 // Plan computes moves that bring the nodes closer to their fair shares. It returns no moves if the
@@ -206,9 +206,9 @@ func planGroup(nodes []Node) Advice {
 
 // newAdvice returns an Advice with the current loads of p and no moves.
 func (p *plan) newAdvice() Advice {
-	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.listFullNodes()}
+	advice := Advice{OversizedTargets: p.oversizedTargets, Loads: p.loads, Full: p.listFullNodes()}
 	if p.targets < len(p.nodes) {
-		advice.Giants = nil // a target of any size exceeds the share of a node
+		advice.OversizedTargets = nil // a target of any size exceeds the share of a node
 	}
 
 	if len(p.nodes) > 0 {
@@ -222,14 +222,14 @@ func (p *plan) newAdvice() Advice {
 
 // A plan is the working state of Plan.
 type plan struct {
-	nodes   []*node
-	heavy   []*heavyTarget
-	giants  []Giant
-	loads   []Share
-	worst   float64 // initial load of the busiest node, ignoring its free memory
-	targets int     // total over all nodes
-	moved   int     // targets moved so far
-	moves   []Move
+	nodes            []*node
+	heavy            []*heavyTarget
+	oversizedTargets []OversizedTarget
+	loads            []Share
+	worst            float64 // initial load of the busiest node, ignoring its free memory
+	targets          int     // total over all nodes
+	moved            int     // targets moved so far
+	moves            []Move
 
 	hasFullNode bool
 }
@@ -289,7 +289,7 @@ func newPlan(nodes []Node) *plan {
 		return p
 	}
 
-	// The reported loads include the whole load of Giants, so they are computed before the capping.
+	// The reported loads include the whole load of OversizedTargets, so they are computed before the capping.
 	for _, n := range p.nodes {
 		load := Load{}
 		for _, a := range n.arcs {
@@ -299,7 +299,7 @@ func newPlan(nodes []Node) *plan {
 		p.loads = append(p.loads, Share{n.Name, load.ratioTo(fairShare(total, cmp.Or(n.Capacity, 1)/capacity))})
 	}
 
-	total = p.capGiants(total, greatest/capacity)
+	total = p.capOversizedTargets(total, greatest/capacity)
 	mean := fairShare(total, 1/float64(len(nodes)))
 
 	for _, n := range p.nodes {
@@ -335,9 +335,9 @@ func fairShare(total Load, fraction float64) Load {
 	return Load{total[0] * fraction, total[1] * fraction * sampleTolerance}
 }
 
-// capGiants caps the load of each target at the largest fair share, which is the given fraction of
+// capOversizedTargets caps the load of each target at the largest fair share, which is the given fraction of
 // the total. So the remaining load is balanced among the other nodes. It returns the new total.
-func (p *plan) capGiants(total Load, fraction float64) Load {
+func (p *plan) capOversizedTargets(total Load, fraction float64) Load {
 	for range 20 { // capping reduces the total, and so the shares
 		fair := fairShare(total, fraction)
 		capped := false
@@ -351,7 +351,7 @@ func (p *plan) capGiants(total Load, fraction float64) Load {
 						continue
 					}
 
-					p.recordGiant(n.Name, *r, r.Load.ratioTo(fair))
+					p.recordOversizedTarget(n.Name, *r, r.Load.ratioTo(fair))
 					limited := Load{min(r.Load[0], fair[0]), min(r.Load[1], fair[1])}
 					total = total.minus(r.Load.minus(limited))
 					r.Load = limited
@@ -367,10 +367,10 @@ func (p *plan) capGiants(total Load, fraction float64) Load {
 	return total
 }
 
-// recordGiant records a Giant once, with its load before capping.
-func (p *plan) recordGiant(name string, r Run, share float64) {
-	if !slices.ContainsFunc(p.giants, func(g Giant) bool { return g.Key == r.End }) {
-		p.giants = append(p.giants, Giant{Key: r.End, Node: name, Load: r.Load, Share: share})
+// recordOversizedTarget records an OversizedTarget once, with its load before capping.
+func (p *plan) recordOversizedTarget(name string, r Run, share float64) {
+	if !slices.ContainsFunc(p.oversizedTargets, func(g OversizedTarget) bool { return g.Key == r.End }) {
+		p.oversizedTargets = append(p.oversizedTargets, OversizedTarget{Key: r.End, Node: name, Load: r.Load, Share: share})
 	}
 }
 

@@ -34,7 +34,7 @@ func Deaths(
 	}
 
 	for _, c := range costs {
-		m, ok := view.OwnerOf(c.spot(), t)
+		m, ok := view.OwnerOf(c.locator(), t)
 		from, known := index[m.Name]
 		if !ok || !known {
 			continue
@@ -42,7 +42,7 @@ func Deaths(
 
 		total = total.Plus(c.Load)
 		loads[from] = loads[from].Plus(c.Load)
-		if successor, ok := view.HeirOf(c.spot(), t); ok {
+		if successor, ok := view.SuccessorOf(c.locator(), t); ok {
 			to := index[successor.Name]
 			inherited[from][to] = inherited[from][to].Plus(c.Load)
 		}

@@ -10,18 +10,18 @@ import (
 
 // A State describes the load distribution and the moves that would improve it.
 type State struct {
-	At      time.Time `json:"at"`
-	Busiest string    `json:"busiest"` // the node with the highest load relative to its fair share
-	Worst   float64   `json:"worst"`   // that load; 1 is its fair share
-	After   float64   `json:"after"`   // the highest load after the moves
-	Targets int       `json:"targets"` // number of targets that move
-	Moves   []Pair    `json:"moves"`   // the largest first
-	Giants  []Heavy   `json:"giants"`  // targets that no placement can balance
-	Paused  string    `json:"paused,omitempty"`
-	Acts    bool      `json:"acts"` // the moves are applied, not only reported
-	Loads   []Share   `json:"loads"`
-	Full    []string  `json:"full,omitempty"` // nodes that are short of memory
-	Room    Room      `json:"room"`
+	At               time.Time `json:"at"`
+	Busiest          string    `json:"busiest"` // the node with the highest load relative to its fair share
+	Worst            float64   `json:"worst"`   // that load; 1 is its fair share
+	After            float64   `json:"after"`   // the highest load after the moves
+	Targets          int       `json:"targets"` // number of targets that move
+	Moves            []Pair    `json:"moves"`   // the largest first
+	OversizedTargets []Heavy   `json:"giants"`  // targets that no placement can balance
+	Paused           string    `json:"paused,omitempty"`
+	Acts             bool      `json:"acts"` // the moves are applied, not only reported
+	Loads            []Share   `json:"loads"`
+	Full             []string  `json:"full,omitempty"` // nodes that are short of memory
+	Room             Room      `json:"room"`
 }
 
 // A Pair counts the targets that move from one node to another.
@@ -31,7 +31,7 @@ type Pair struct {
 	Targets int    `json:"targets"`
 }
 
-// A Heavy describes a Giant for users: a target or a log that exceeds every node's fair share.
+// A Heavy describes an OversizedTarget for users: a target or a log that exceeds every node's fair share.
 type Heavy struct {
 	URL    string  `json:"url"`
 	Unit   string  `json:"unit,omitempty"` // unit of its data; "": samples
@@ -50,14 +50,14 @@ type Share struct {
 // unit of its data, which is "" for samples.
 func (a Advice) State(at time.Time, nameOf func(owner.Key) (name, unit string)) State {
 	s := State{
-		At:      at,
-		Busiest: a.Busiest,
-		Worst:   a.Worst,
-		After:   a.After,
-		Moves:   []Pair{},
-		Giants:  []Heavy{},
-		Loads:   a.Loads,
-		Full:    a.Full,
+		At:               at,
+		Busiest:          a.Busiest,
+		Worst:            a.Worst,
+		After:            a.After,
+		Moves:            []Pair{},
+		OversizedTargets: []Heavy{},
+		Loads:            a.Loads,
+		Full:             a.Full,
 	}
 
 	for _, m := range a.Moves {
@@ -71,13 +71,13 @@ func (a Advice) State(at time.Time, nameOf func(owner.Key) (name, unit string)) 
 	}
 	slices.SortStableFunc(s.Moves, func(a, b Pair) int { return cmp.Compare(b.Targets, a.Targets) })
 
-	for _, g := range a.Giants {
+	for _, g := range a.OversizedTargets {
 		h := Heavy{Node: g.Node, Share: g.Share}
 		h.URL, h.Unit = nameOf(g.Key)
 		if h.Unit == "" {
 			h.Series = int(g.Load[0])
 		}
-		s.Giants = append(s.Giants, h)
+		s.OversizedTargets = append(s.OversizedTargets, h)
 	}
 	return s
 }

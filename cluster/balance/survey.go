@@ -26,7 +26,7 @@ type Cost struct {
 	Place owner.Place
 }
 
-func (c Cost) spot() owner.Spot { return owner.Spot{Key: c.Key, Place: c.Place} }
+func (c Cost) locator() owner.Locator { return owner.Locator{Key: c.Key, Place: c.Place} }
 
 // An assignedCost is a Cost with the token that serves it.
 type assignedCost struct {
@@ -52,7 +52,7 @@ func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 	owned := make([][]assignedCost, len(nodes))
 	onHost := make([]Load, len(nodes))
 	for _, c := range costs {
-		a, ok := view.Assign(c.spot(), t)
+		a, ok := view.Assign(c.locator(), t)
 		i, found := slices.BinarySearchFunc(nodes, a.Owner.Name, compareName)
 		if !ok || !found {
 			continue

@@ -42,7 +42,7 @@ func (tc *testCluster) settleZones(t *testing.T) (worst, across float64) {
 	}
 	total := 0.0
 	for _, c := range tc.targets {
-		m, _ := tc.view.OwnerOf(c.spot(), tc.now)
+		m, _ := tc.view.OwnerOf(c.locator(), tc.now)
 		total += c.Load[0]
 		if tc.view.Distance(m.Name, c.Place) == owner.AcrossZones {
 			across += c.Load[0]

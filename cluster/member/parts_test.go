@@ -142,7 +142,7 @@ func TestStageLogLogsEachChangeOnce(t *testing.T) {
 
 func TestStageLogLogsTheWaitForTheQuorumOnce(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		node := b.start("node-0", func(c *Config) { c.Quorum = owner.Quorum{Size: 2, Patience: 15 * time.Second} })
+		node := b.start("node-0", func(c *Config) { c.Quorum = owner.Quorum{Size: 2, Timeout: 15 * time.Second} })
 		b.advanceTime(time.Second)
 
 		cfg, logged := newTestConfig("node-0")

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Dates returns the effective times in (from, to], in order. These are the only instants at which
+// EffectiveTimes returns the effective times in (from, to], in order. These are the only instants at which
 // the result of Owner can change.
-func (v View) Dates(from, to time.Time) []time.Time {
+func (v View) EffectiveTimes(from, to time.Time) []time.Time {
 	first := sort.Search(len(v.dates), func(i int) bool { return v.dates[i].After(from) })
 	end := sort.Search(len(v.dates), func(i int) bool { return v.dates[i].After(to) })
 	if first >= end {
@@ -17,7 +17,7 @@ func (v View) Dates(from, to time.Time) []time.Time {
 	return slices.Clone(v.dates[first:end])
 }
 
-// listDates returns all effective times, in order. A View stores them because components call Dates
+// listDates returns all effective times, in order. A View stores them because components call EffectiveTimes
 // at each of these times.
 func (v View) listDates() []time.Time {
 	dates := dateCollector{to: time.Unix(1<<62, 0)} // later than any time in a View
@@ -37,8 +37,8 @@ func (v View) listDates() []time.Time {
 
 	// The timeout of the quorum gives keys their owners back, without a change of any member.
 	for _, e := range v.sizeChanges {
-		if e.below && !e.since.IsZero() && v.quorum.Patience > 0 {
-			dates.add(e.since.Add(v.quorum.Patience))
+		if e.below && !e.since.IsZero() && v.quorum.Timeout > 0 {
+			dates.add(e.since.Add(v.quorum.Timeout))
 		}
 	}
 	return dates.listSorted()
@@ -67,16 +67,16 @@ func (c *dateCollector) listSorted() []time.Time {
 	return slices.CompactFunc(c.dates, time.Time.Equal)
 }
 
-// Reign returns the time of the last change of key's owner up to t, and the previous owner. Gaining
+// LastChange returns the time of the last change of key's owner up to t, and the previous owner. Gaining
 // or losing any owner counts as a change. The time is zero if no change is known.
-func (v View) Reign(key Key, t time.Time) (since time.Time, former Member) {
-	return v.ReignOf(Spot{Key: key}, t)
+func (v View) LastChange(key Key, t time.Time) (since time.Time, former Member) {
+	return v.LastChangeOf(Locator{Key: key}, t)
 }
 
-// ReignOf is like Reign, for a target with several keys.
-func (v View) ReignOf(s Spot, t time.Time) (since time.Time, former Member) {
+// LastChangeOf is like LastChange, for a target with several keys.
+func (v View) LastChangeOf(s Locator, t time.Time) (since time.Time, former Member) {
 	m, _ := v.OwnerOf(s, t)
-	for _, effectiveTime := range slices.Backward(v.Dates(time.Time{}, t)) {
+	for _, effectiveTime := range slices.Backward(v.EffectiveTimes(time.Time{}, t)) {
 		before, _ := v.OwnerOf(s, effectiveTime.Add(-1))
 		if before.Name != m.Name || before.Peer != m.Peer {
 			return effectiveTime, before

@@ -25,7 +25,7 @@ func randomView(rnd *rand.Rand) View {
 	if rnd.IntN(2) == 0 {
 		v = v.WithLoans(randomLoans(rnd, v, []Key{Key(rnd.Uint64()), 1 << 62, 1 << 63}))
 	}
-	return v.WithQuorum(Quorum{Size: rnd.IntN(4), Patience: time.Duration(rnd.IntN(20)) * time.Second})
+	return v.WithQuorum(Quorum{Size: rnd.IntN(4), Timeout: time.Duration(rnd.IntN(20)) * time.Second})
 }
 
 func TestOwnersChangeOnlyAtEffectiveTimes(t *testing.T) {
@@ -33,7 +33,7 @@ func TestOwnersChangeOnlyAtEffectiveTimes(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		v, key := randomView(rnd), Key(rnd.Uint64()>>1)
 		effectiveTimes := map[int64]bool{}
-		for _, d := range v.Dates(time.Unix(5, 0), time.Unix(90, 0)) {
+		for _, d := range v.EffectiveTimes(time.Unix(5, 0), time.Unix(90, 0)) {
 			effectiveTimes[d.Unix()] = true
 		}
 		if effectiveTimes[5] || effectiveTimes[91] {
@@ -49,7 +49,7 @@ func TestOwnersChangeOnlyAtEffectiveTimes(t *testing.T) {
 			if before.Name != now.Name {
 				since = at
 			}
-			if got, former := v.Reign(key, at); !since.IsZero() && (!got.Equal(since) || (got.Equal(at) && former.Name != before.Name)) {
+			if got, former := v.LastChange(key, at); !since.IsZero() && (!got.Equal(since) || (got.Equal(at) && former.Name != before.Name)) {
 				t.Errorf("seed %d: at %s %q is the owner since %s; want %s", seed, at, now.Name, got, since)
 			}
 		}
@@ -74,7 +74,7 @@ func TestSuccessorOwnsKeyOnceOwnerIsRemoved(t *testing.T) {
 				}
 			}
 			want, has := NewView(others...).Owner(key, now)
-			if got, ok := v.Heir(key, now); ok != has || got != want {
+			if got, ok := v.Successor(key, now); ok != has || got != want {
 				t.Fatalf("of %d members %q, %t is the successor of %q; want %q, %t", n, got.Name, ok, m.Name, want.Name, has)
 			}
 		}
@@ -84,7 +84,7 @@ func TestSuccessorOwnsKeyOnceOwnerIsRemoved(t *testing.T) {
 func TestDerivedViewHasItsOwnDates(t *testing.T) {
 	f := func(v View, want int) View {
 		t.Helper()
-		if got := v.Dates(time.Time{}, time.Unix(100, 0)); len(got) != want {
+		if got := v.EffectiveTimes(time.Time{}, time.Unix(100, 0)); len(got) != want {
 			t.Errorf("got %v, want %d dates", got, want)
 		}
 		return v
@@ -93,6 +93,6 @@ func TestDerivedViewHasItsOwnDates(t *testing.T) {
 	first := f(NewView(Member{Name: "a", From: time.Unix(1, 0)}), 1)
 	f(first.With(Member{Name: "a"}), 0)
 	f(first.WithLoans([]Loan{{Holder: "a", From: time.Unix(2, 0)}}), 2)
-	f(first.WithQuorum(Quorum{Size: 2, Patience: time.Second}), 2)
+	f(first.WithQuorum(Quorum{Size: 2, Timeout: time.Second}), 2)
 	f(first, 1)
 }

@@ -61,8 +61,8 @@ func (v View) Digest(t time.Time) uint64 {
 
 	if v.quorum.Size > 1 {
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(v.quorum.Size))
-		b = binary.BigEndian.AppendUint64(b, uint64(v.quorum.Patience))
-		if since, below := v.findBelowSince(t); below && v.quorum.Patience > 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(v.quorum.Timeout))
+		if since, below := v.findBelowSince(t); below && v.quorum.Timeout > 0 {
 			b = binary.BigEndian.AppendUint64(b, uint64(since.UnixMilli()))
 		}
 		sum.Write(b)

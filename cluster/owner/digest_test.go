@@ -33,9 +33,9 @@ func TestDigestsDifferWhereOwnersDo(t *testing.T) {
 	f(true, both, loan(Loan{At: 1, Holder: "a", Until: at}))
 	f(false, both, both.WithQuorum(Quorum{Size: 2}))
 	// The end of the quorum's timeout depends on when a member left.
-	withTimeout := Quorum{Size: 3, Patience: time.Hour}
+	withTimeout := Quorum{Size: 3, Timeout: time.Hour}
 	f(false, both.WithQuorum(withTimeout), NewView(Member{Name: "a"}, Member{Name: "b"}, Member{Name: "c", Until: before}).WithQuorum(withTimeout))
-	f(false, both.WithQuorum(Quorum{Size: 2}), both.WithQuorum(Quorum{Size: 2, Patience: time.Minute}))
+	f(false, both.WithQuorum(Quorum{Size: 2}), both.WithQuorum(Quorum{Size: 2, Timeout: time.Minute}))
 }
 
 func TestSetDigestsDoNotDependOnTheOrder(t *testing.T) {

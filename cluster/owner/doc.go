@@ -40,7 +40,7 @@
 //
 // # Locality
 //
-// A Spot has a target's keys, zone and host. With a Locality, View.OwnerOf first looks for a member
+// A Locator has a target's keys, zone and host. With a Locality, View.OwnerOf first looks for a member
 // on that host, and then walks the ring, skipping the tokens of other zones. A loan belongs to one
 // zone but its holder may be anywhere, so loans also move a zone's excess load. With shared
 // discovery, the key of a pod's targets is the name of its host.

@@ -56,7 +56,7 @@ type HostInput struct {
 
 // Select returns the hosts to watch at now.
 func (s *HostSelector) Select(now time.Time, in HostInput) HostSelection {
-	instants := append([]time.Time{now}, in.View.Dates(now, now.Add(horizon))...)
+	instants := append([]time.Time{now}, in.View.EffectiveTimes(now, now.Add(horizon))...)
 	for _, t := range instants {
 		if !in.View.SharesDiscovery(t) {
 			s.unshared = now
@@ -68,11 +68,11 @@ func (s *HostSelector) Select(now time.Time, in HostInput) HostSelection {
 
 	selection := HostSelection{IsShared: true}
 	needed := map[string]time.Time{}
-	datesOf := in.View.DatesBySpot(now, now.Add(horizon))
+	datesOf := in.View.EffectiveTimesByLocator(now, now.Add(horizon))
 	for host := range in.Hosts {
-		spot := HostSpot(host)
+		locator := HostLocator(host)
 		last := s.needed[host]
-		if needsHost(in, spot, now) || needsHost(in, spot, datesOf(spot)...) {
+		if needsHost(in, locator, now) || needsHost(in, locator, datesOf(locator)...) {
 			last = now
 		}
 		if now.Sub(last) <= in.Linger {
@@ -85,11 +85,11 @@ func (s *HostSelector) Select(now time.Time, in HostInput) HostSelection {
 	return selection
 }
 
-func needsHost(in HostInput, spot Spot, instants ...time.Time) bool {
+func needsHost(in HostInput, locator Locator, instants ...time.Time) bool {
 	isSelf := func(m Member, ok bool) bool { return ok && m.Name == in.Self && !m.Peer }
 
 	for _, t := range instants {
-		if isSelf(in.View.OwnerOf(spot, t)) || isSelf(in.View.HeirOf(spot, t)) {
+		if isSelf(in.View.OwnerOf(locator, t)) || isSelf(in.View.SuccessorOf(locator, t)) {
 			return true
 		}
 	}

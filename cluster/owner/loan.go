@@ -94,7 +94,7 @@ func (v *View) applyLoans(loans []indexedLoan) {
 // Token returns the token that decides the owner of key at t, or 0 if there is no owner. lentSince
 // is zero unless the token is a loan.
 func (v View) Token(key Key, t time.Time) (token Key, lentSince time.Time) {
-	a, _ := v.Assign(Spot{Key: key}, t)
+	a, _ := v.Assign(Locator{Key: key}, t)
 	return a.Token.At, a.LentSince
 }
 

@@ -109,7 +109,7 @@ func TestLoansAreReplacedAndStayWithTheView(t *testing.T) {
 	if got := lending.WithLoans(nil); !slices.Equal(got.ring.tokens, v.ring.tokens) || got.Digest(now) != v.Digest(now) {
 		t.Error("the removed loan still affects the ring or the digest")
 	}
-	if successor, _ := lending.Heir(key, now); successor != m {
+	if successor, _ := lending.Successor(key, now); successor != m {
 		t.Errorf("the successor for the lent key is %s; want %s", successor.Name, m.Name)
 	}
 }

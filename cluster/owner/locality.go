@@ -136,14 +136,14 @@ func (v View) SharesDiscovery(t time.Time) bool {
 	return v.places != nil && !v.places.withoutSharing.contains(t)
 }
 
-// A ringPosition is a Spot resolved under the rules of one instant.
+// A ringPosition is a Locator resolved under the rules of one instant.
 type ringPosition struct {
 	key  Key
 	zone string // only members in this zone and its loans count; "": all members, and loans without a zone
 	host Key    // a member on this host comes first; zero: none does
 }
 
-func (v View) resolveSpot(s Spot, t time.Time) ringPosition {
+func (v View) resolveLocator(s Locator, t time.Time) ringPosition {
 	p := ringPosition{key: v.Locate(s, t)}
 	if s.Place == (Place{}) {
 		return p

@@ -24,23 +24,23 @@ func placeMembers(n int, l Locality) (members []Member) {
 	return members
 }
 
-// placePods returns the spots of pods on 30 hosts that name no zone, and the zones of these hosts.
-func placePods(seed uint64) (spots []Spot, t Topology) {
+// placePods returns the locators of pods on 30 hosts that name no zone, and the zones of these hosts.
+func placePods(seed uint64) (locators []Locator, t Topology) {
 	random, zones := rand.New(rand.NewPCG(seed, 1)), map[string]string{}
 	for i := range 900 {
 		host := fmt.Sprint("h", i%30)
 		zones[host] = fmt.Sprint("z", i%3)
-		spots = append(spots, Spot{Key: Key(random.Uint64()), Place: NewPlace(Location{Host: host, IsPod: true})})
+		locators = append(locators, Locator{Key: Key(random.Uint64()), Place: NewPlace(Location{Host: host, IsPod: true})})
 	}
-	return spots, NewTopology(zones)
+	return locators, NewTopology(zones)
 }
 
 func TestTargetsGetClosestServingMember(t *testing.T) {
 	f := func(l Locality, members int, want map[Distance]int) {
 		t.Helper()
-		spots, topology := placePods(1)
+		locators, topology := placePods(1)
 		view, got := NewView(placeMembers(members, l)...).WithTopology(topology), map[Distance]int{}
-		for _, s := range spots {
+		for _, s := range locators {
 			m, _ := view.OwnerOf(s, placedAt)
 			d := view.Distance(m.Name, s.Place)
 			if l == LocalityZone {
@@ -60,7 +60,7 @@ func TestTargetsGetClosestServingMember(t *testing.T) {
 }
 
 func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
-	spots, topology := placePods(2)
+	locators, topology := placePods(2)
 	members := placeMembers(6, LocalityHost)
 	members[4].Locality, members[4].Until = LocalityOff, placedAt
 	members[5].Locality, members[5].Until = LocalityZone, placedAt.Add(time.Minute)
@@ -71,7 +71,7 @@ func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
 		}
 	}
 	before := placedAt.Add(-1)
-	for _, s := range spots {
+	for _, s := range locators {
 		got, _ := view.OwnerOf(s, before)
 		if want, _ := view.Owner(s.Key, before); got != want {
 			t.Fatalf("the owner is %s; want %s, as without a place", got.Name, want.Name)
@@ -96,7 +96,7 @@ func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
 func TestLeaveMovesOnlyOwnTargetsToSuccessors(t *testing.T) {
 	for seed := range uint64(24) {
 		random := rand.New(rand.NewPCG(seed, 2))
-		spots, topology := placePods(seed)
+		locators, topology := placePods(seed)
 		members := placeMembers(2+random.IntN(12), Locality(seed%3))
 		members[0].Host = members[len(members)-1].Host
 		var loans []Loan
@@ -104,7 +104,7 @@ func TestLeaveMovesOnlyOwnTargetsToSuccessors(t *testing.T) {
 			if seed%2 == 0 {
 				members[i].Sharing.From = placedAt.Add(-time.Hour)
 			}
-			loans = append(loans, Loan{At: spots[i].Key, Holder: members[i].Name, Zone: []string{"", "z0", "z1"}[random.IntN(3)]})
+			loans = append(loans, Loan{At: locators[i].Key, Holder: members[i].Name, Zone: []string{"", "z0", "z1"}[random.IntN(3)]})
 		}
 		leaving := &members[random.IntN(len(members))]
 		leaving.Until = placedAt
@@ -112,10 +112,10 @@ func TestLeaveMovesOnlyOwnTargetsToSuccessors(t *testing.T) {
 			members[i].From = placedAt.Add(-time.Minute)
 		}
 		view := NewView(members...).WithTopology(topology).WithLoans(loans)
-		for _, s := range spots {
+		for _, s := range locators {
 			want, _ := view.OwnerOf(s, placedAt.Add(-1))
 			if want.Name == leaving.Name {
-				want, _ = view.HeirOf(s, placedAt.Add(-1))
+				want, _ = view.SuccessorOf(s, placedAt.Add(-1))
 			}
 			if got, ok := view.OwnerOf(s, placedAt); !ok || got.Name != want.Name {
 				t.Fatalf("seed %d: %s leaves, and %q has a target; want %s", seed, leaving.Name, got.Name, want.Name)
@@ -127,7 +127,7 @@ func TestLeaveMovesOnlyOwnTargetsToSuccessors(t *testing.T) {
 func TestALoanServesOnlyTheTargetsOfItsZone(t *testing.T) {
 	view := NewView(placeMembers(3, LocalityZone)...).WithLoans([]Loan{{At: 7, Holder: "n2", Zone: "z0"}, {At: 7, Holder: "n0"}})
 	for zone, want := range map[string]string{"z0": "n2", "z1": "n1", "": "n0"} {
-		if got, _ := view.OwnerOf(Spot{Key: 7, Place: NewPlace(Location{Zone: zone})}, placedAt); got.Name != want {
+		if got, _ := view.OwnerOf(Locator{Key: 7, Place: NewPlace(Location{Zone: zone})}, placedAt); got.Name != want {
 			t.Errorf("zone %q: the owner is %s; want %s", zone, got.Name, want)
 		}
 	}
@@ -144,14 +144,14 @@ func TestSharedDiscoveryGivesAllPodsOfAHostOneOwner(t *testing.T) {
 	members[1].Sharing.From, members[2].Sharing.Until = from, until
 	_, topology := placePods(3)
 	view := NewView(members...).WithTopology(topology)
-	if effectiveTimes := view.Dates(placedAt.Add(-time.Minute), until); !slices.Equal(effectiveTimes, []time.Time{from, until}) {
+	if effectiveTimes := view.EffectiveTimes(placedAt.Add(-time.Minute), until); !slices.Equal(effectiveTimes, []time.Time{from, until}) {
 		t.Errorf("the effective times are %v", effectiveTimes)
 	}
 	for at, isShared := range map[time.Time]bool{from.Add(-1): false, from: true, until.Add(-1): true, until: false} {
 		owners := map[string]bool{}
 		for i := range 50 {
 			place := NewPlace(Location{Host: "h7", IsPod: true, Zone: fmt.Sprint("z", i%2)})
-			m, _ := view.OwnerOf(Spot{Key: StringKey(fmt.Sprint(i)), Place: place}, at)
+			m, _ := view.OwnerOf(Locator{Key: StringKey(fmt.Sprint(i)), Place: place}, at)
 			owners[m.Name] = true
 		}
 		if view.SharesDiscovery(at) != isShared || len(owners) == 1 != isShared {

@@ -59,8 +59,10 @@ func HostKey(name string) Key {
 	return StringKey(name)
 }
 
-// HostSpot returns a Spot with the owner of the pods on a host, while discovery is shared.
-func HostSpot(host string) Spot { return Spot{Place: NewPlace(Location{Host: host, IsPod: true})} }
+// HostLocator returns a Locator with the owner of the pods on a host, while discovery is shared.
+func HostLocator(host string) Locator {
+	return Locator{Place: NewPlace(Location{Host: host, IsPod: true})}
+}
 
 // Labels that state the Location of a target. They take precedence over the labels of discoverers.
 const (

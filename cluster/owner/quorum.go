@@ -9,8 +9,8 @@ import (
 // A Quorum is the number of members that must serve before any key has an owner. The zero Quorum
 // sets no minimum.
 type Quorum struct {
-	Size     int           // the minimum number of members; 0 or 1: no minimum
-	Patience time.Duration // the timeout after which fewer than Size members serve anyway; 0: never
+	Size    int           // the minimum number of members; 0 or 1: no minimum
+	Timeout time.Duration // the timeout after which fewer than Size members serve anyway; 0: never
 }
 
 // A sizeChange is an instant at which the number of serving members becomes count.
@@ -90,7 +90,7 @@ func (v View) Admits(t time.Time) bool {
 	if !below {
 		return true
 	}
-	return v.quorum.Patience > 0 && !since.IsZero() && t.Sub(since) >= v.quorum.Patience
+	return v.quorum.Timeout > 0 && !since.IsZero() && t.Sub(since) >= v.quorum.Timeout
 }
 
 // Below reports whether the cluster is below its quorum at t, and since when.

@@ -32,7 +32,7 @@ func TestNoOwnersBelowQuorum(t *testing.T) {
 	f(three, 10*time.Minute, false)
 	f(three, time.Hour, false)
 
-	withTimeout := Quorum{Size: 3, Patience: 90 * time.Second}
+	withTimeout := Quorum{Size: 3, Timeout: 90 * time.Second}
 	f(withTimeout, 89*time.Second, false)
 	f(withTimeout, 90*time.Second, true) // the timeout started when a joined
 	f(withTimeout, 5*time.Minute, true)

@@ -37,7 +37,7 @@ type Member struct {
 
 	HasWithdrawn bool // it has ended this window itself, and is not known to be dead
 
-	KnowsFetchKeys bool   // it can place targets by Spot.Fetch
+	KnowsFetchKeys bool   // it can place targets by Locator.Fetch
 	Config         uint64 // hash of its configuration, which does not affect ownership
 
 	Zone     string
@@ -114,9 +114,11 @@ func (v View) Owner(key Key, t time.Time) (Member, bool) {
 	return m, at != noOwner
 }
 
-// Heir returns the successor: the member that would serve key's slot at t without its owner. It
+// Successor returns the successor: the member that would serve key's slot at t without its owner. It
 // returns false if there is none.
-func (v View) Heir(key Key, t time.Time) (Member, bool) { return v.HeirOf(Spot{Key: key}, t) }
+func (v View) Successor(key Key, t time.Time) (Member, bool) {
+	return v.SuccessorOf(Locator{Key: key}, t)
+}
 
 // Results of findOwner that are not token indexes.
 const (

@@ -104,7 +104,7 @@ func (c *cluster) startNode(name string) {
 func (c *cluster) setKeys(name string, keys ...owner.Key) {
 	var entries []Entry
 	for _, k := range keys {
-		entries = append(entries, Entry{ID: id, Spot: owner.Spot{Key: k}})
+		entries = append(entries, Entry{ID: id, Locator: owner.Locator{Key: k}})
 	}
 	c.nodes[name].Set(c.now, entries)
 }

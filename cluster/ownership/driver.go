@@ -25,7 +25,7 @@ type Config[S any] struct {
 // An Item describes one item of an engine.
 type Item[S any] struct {
 	Custody  *handover.Custody[S]
-	Spot     owner.Spot    // Spot.Key is the key of its messages
+	Locator  owner.Locator // Locator.Key is the key of its messages
 	Part     string        // of its messages
 	Interval time.Duration // between its slots; 0: it is owned continuously
 	IsLocal  bool          // only this node can own it
@@ -74,7 +74,7 @@ func (d *Driver[T, S]) Reachable(node string) string { return d.peers.Reached(no
 // findOwner returns the owner of an item at a time. peer is "" if there is none, or if it is this
 // process.
 func (d *Driver[T, S]) findOwner(it Item[S], at time.Time) (peer string, isSelf bool) {
-	m, ok := d.view.OwnerOf(it.Spot, at)
+	m, ok := d.view.OwnerOf(it.Locator, at)
 	isThisProcess := ok && m.Name == d.cfg.Self && !m.Peer
 	if it.IsLocal || isThisProcess {
 		return "", true
@@ -93,7 +93,7 @@ func (d *Driver[T, S]) findSuccessor(it Item[S], from time.Time) (peer string, s
 		return peer, d.findMoveTime(it, from)
 	}
 
-	for _, effectiveTime := range d.view.Dates(from, from.Add(horizon)) {
+	for _, effectiveTime := range d.view.EffectiveTimes(from, from.Add(horizon)) {
 		peer, _ = d.findOwner(it, effectiveTime)
 		if peer != "" {
 			return peer, effectiveTime
@@ -109,7 +109,7 @@ const horizon = 24 * time.Hour
 // findMoveTime returns when an item moved to its owner of time at, or at if the View has no such
 // change.
 func (d *Driver[T, S]) findMoveTime(it Item[S], at time.Time) time.Time {
-	if since, _ := d.view.ReignOf(it.Spot, at); !since.IsZero() {
+	if since, _ := d.view.LastChangeOf(it.Locator, at); !since.IsZero() {
 		return since
 	}
 	return at
@@ -210,7 +210,7 @@ func (d *Driver[T, S]) Leave(x T) bool {
 // findHandoverSlot returns the first slot of the next owner of an item. That slot may have passed
 // while the engine waited for its work in flight.
 func (d *Driver[T, S]) findHandoverSlot(it Item[S]) time.Time {
-	slot := owner.NextSlot(it.Spot.Key, it.Interval, d.now)
+	slot := owner.NextSlot(it.Locator.Key, it.Interval, d.now)
 	next, _ := d.findOwner(it, slot)
 
 	// The next owner would reject a message that names its second slot, and wait until its timeout. Validate

@@ -29,7 +29,7 @@ func newSlotEngine(t *testing.T, hasState bool, periods ...ownerPeriod) *slotEng
 		cfg.Encode, cfg.Decode = nil, nil
 	}
 	e.Driver = NewDriver(cfg, func(int) Item[string] {
-		return Item[string]{Custody: &e.custody, Spot: owner.Spot{Key: key}, Interval: 10 * time.Second}
+		return Item[string]{Custody: &e.custody, Locator: owner.Locator{Key: key}, Interval: 10 * time.Second}
 	}, func(x int, s handover.Step[string]) {
 		if s.Do == handover.Finish {
 			e.Finish(x)

@@ -126,7 +126,7 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 	}
 
 	d := t.driver
-	successor, _ := d.view.HeirOf(x.Spot, d.now)
+	successor, _ := d.view.SuccessorOf(x.Locator, d.now)
 	if d.Reachable(successor.Name) == "" {
 		return
 	}
@@ -136,7 +136,7 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 
 	m := handover.Message{
 		Kind:  handover.Copied,
-		Key:   x.Spot.Key,
+		Key:   x.Locator.Key,
 		Part:  x.part,
 		Slot:  d.now,
 		State: x.checkpoint,

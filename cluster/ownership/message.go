@@ -48,7 +48,7 @@ func (d *Driver[T, S]) performStep(x T, s handover.Step[S], hops int) {
 }
 
 func (d *Driver[T, S]) buildMessage(it Item[S], kind handover.Kind, slot time.Time, state S) handover.Message {
-	m := handover.Message{Kind: kind, Key: it.Spot.Key, Part: it.Part, Slot: slot}
+	m := handover.Message{Kind: kind, Key: it.Locator.Key, Part: it.Part, Slot: slot}
 	if d.cfg.Encode != nil {
 		m.State, m.Remark = d.cfg.Encode(state)
 	}

@@ -50,7 +50,7 @@ func (t *Table[S]) updatePause() (hasResumed bool) {
 // isResuming reports whether the quorum was missing less than resumeDelay before at. The owner of
 // that time has not started its items, and so hands none over.
 func isResuming(view owner.View, at time.Time) bool {
-	return slices.ContainsFunc(view.Dates(at.Add(-resumeDelay), at), func(effectiveTime time.Time) bool {
+	return slices.ContainsFunc(view.EffectiveTimes(at.Add(-resumeDelay), at), func(effectiveTime time.Time) bool {
 		return !view.Admits(effectiveTime.Add(-1))
 	})
 }
@@ -62,7 +62,7 @@ func willLackQuorum(view owner.View, now time.Time) bool {
 
 // listTimesFrom returns now and the effective times after it.
 func listTimesFrom(view owner.View, now time.Time) []time.Time {
-	return append([]time.Time{now}, view.Dates(now, now.Add(horizon))...)
+	return append([]time.Time{now}, view.EffectiveTimes(now, now.Add(horizon))...)
 }
 
 // shareStates shares the states that only the disk has. If all is set, it shares the others too.
@@ -100,8 +100,8 @@ func (t *Table[S]) shareState(x *row[S]) {
 	view := d.view.WithQuorum(owner.Quorum{})
 	var nodes []string
 	for _, at := range listTimesFrom(view, d.now) {
-		first, _ := view.OwnerOf(x.Spot, at)
-		second, _ := view.HeirOf(x.Spot, at)
+		first, _ := view.OwnerOf(x.Locator, at)
+		second, _ := view.SuccessorOf(x.Locator, at)
 		nodes = append(nodes, first.Name, second.Name)
 	}
 

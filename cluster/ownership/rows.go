@@ -63,7 +63,7 @@ type row[S any] struct {
 	part    string
 	custody handover.Custody[S]
 	listed  time.Time // of the first Turn after it was added
-	former  string    // the owner by its previous Spot, until the next Turn
+	former  string    // the owner by its previous Locator, until the next Turn
 	isOwned bool
 
 	isRunning bool          // between the start and Stopped
@@ -77,7 +77,9 @@ type row[S any] struct {
 	copiedAt   time.Time // when a checkpoint was last sent
 }
 
-func (r *row[S]) toItem() Item[S] { return Item[S]{Custody: &r.custody, Spot: r.Spot, Part: r.part} }
+func (r *row[S]) toItem() Item[S] {
+	return Item[S]{Custody: &r.custody, Locator: r.Locator, Part: r.part}
+}
 
 // Set replaces the entries. Of entries with the same ID or key, the first wins. The next Turn finds
 // the owners of new and changed ones.
@@ -95,10 +97,10 @@ func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 	position := 0
 	for i := range n {
 		e := entry(i)
-		if t.listings.byKey.Contains(e.Spot.Key) || !t.listings.byID.Add(e.ID) {
+		if t.listings.byKey.Contains(e.Locator.Key) || !t.listings.byID.Add(e.ID) {
 			continue
 		}
-		t.listings.byKey.Add(e.Spot.Key)
+		t.listings.byKey.Add(e.Locator.Key)
 
 		old := before.findNext(&position, e.ID)
 		next := listing{Entry: e}
@@ -107,9 +109,9 @@ func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 		}
 		t.listings.all = append(t.listings.all, next)
 
-		isChanged := old != nil && old.Spot != e.Spot
-		if isChanged && t.rows[e.ID] == nil && t.isOwner(e.Spot) {
-			t.addRow(old) // the row finds the owner by the previous Spot
+		isChanged := old != nil && old.Locator != e.Locator
+		if isChanged && t.rows[e.ID] == nil && t.isOwner(e.Locator) {
+			t.addRow(old) // the row finds the owner by the previous Locator
 		}
 		if x := t.rows[e.ID]; x != nil {
 			t.updateRow(x, e)
@@ -122,8 +124,8 @@ func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 	t.replayEarly()
 }
 
-func (t *Table[S]) isOwner(spot owner.Spot) bool {
-	_, isSelf := t.driver.findOwner(Item[S]{Spot: spot}, t.driver.now)
+func (t *Table[S]) isOwner(locator owner.Locator) bool {
+	_, isSelf := t.driver.findOwner(Item[S]{Locator: locator}, t.driver.now)
 	return isSelf
 }
 
@@ -132,7 +134,7 @@ func (t *Table[S]) addRow(l *listing) *row[S] {
 	x := &row[S]{Entry: l.Entry, custody: handover.Custody[S]{AtLeastOnce: true}}
 	t.rows[l.ID] = x
 
-	if l.ID != uint64(l.Spot.Key) {
+	if l.ID != uint64(l.Locator.Key) {
 		x.part = strconv.FormatUint(l.ID, 16)
 	}
 	if l.since != 0 {
@@ -160,7 +162,7 @@ func (t *Table[S]) updateRow(x *row[S], e Entry) {
 	switch {
 	case !x.graceEnd.IsZero() && !x.isOwned:
 		x.listed = time.Time{}
-	case x.Spot != e.Spot && x.former == "":
+	case x.Locator != e.Locator && x.former == "":
 		x.former, _ = t.driver.findOwner(x.toItem(), t.driver.now)
 	}
 
@@ -173,7 +175,7 @@ func (t *Table[S]) updateRow(x *row[S], e Entry) {
 func (t *Table[S]) addOwnedRows(now time.Time, mayMove bool) {
 	examine := func(l *listing) {
 		l.since = cmp.Or(l.since, now.UnixNano())
-		if t.isOwner(l.Spot) {
+		if t.isOwner(l.Locator) {
 			t.ensureRow(l.ID)
 		}
 	}
@@ -200,12 +202,12 @@ func (t *Table[S]) addOwnedRows(now time.Time, mayMove bool) {
 // or the end of the horizon.
 func (t *Table[S]) findNextArrival(now time.Time) time.Time {
 	next := now.Add(horizon).Round(0) // effective times follow the wall clock
-	datesOf := t.driver.view.DatesBySpot(now, next)
+	datesOf := t.driver.view.EffectiveTimesByLocator(now, next)
 
 	for i := range t.listings.all {
-		spot := t.listings.all[i].Spot
-		for _, at := range datesOf(spot) {
-			if _, isSelf := t.driver.findOwner(Item[S]{Spot: spot}, at); isSelf {
+		locator := t.listings.all[i].Locator
+		for _, at := range datesOf(locator) {
+			if _, isSelf := t.driver.findOwner(Item[S]{Locator: locator}, at); isSelf {
 				next = earliest(next, at)
 				break
 			}

@@ -30,10 +30,10 @@ const LogCheckpointInterval = 3 * time.Second
 
 // An Entry lists an item in a Table.
 type Entry struct {
-	// ID identifies the item even if its labels, and so Spot.Key, change or differ between nodes.
-	// Messages have it as their Part, unless it equals Spot.Key.
-	ID   uint64
-	Spot owner.Spot
+	// ID identifies the item even if its labels, and so Locator.Key, change or differ between nodes.
+	// Messages have it as their Part, unless it equals Locator.Key.
+	ID      uint64
+	Locator owner.Locator
 }
 
 // An Action starts or stops the work on an item. The engine calls Stopped once for each start.
@@ -84,7 +84,7 @@ func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
 // previous Turn.
 func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	d := t.driver
-	effectiveTimes := view.Dates(d.now, now)
+	effectiveTimes := view.EffectiveTimes(d.now, now)
 
 	// After a step back of the clock, earlier owners apply again, although no effective time has passed.
 	mayMove := isNewView || len(effectiveTimes) > 0 || now.Before(d.now)
@@ -136,25 +136,25 @@ func (t *Table[S]) releaseUnstartedItems(now time.Time) {
 	// The owner may have listed an item up to discoveryLag before this node. An earlier process may
 	// have run the items that moved before the first Turn.
 	recent := latest(now.Add(-2*discoveryLag), t.firstTurn)
-	if len(t.added) == 0 || t.isPaused() || len(t.driver.view.Dates(recent, now)) == 0 {
+	if len(t.added) == 0 || t.isPaused() || len(t.driver.view.EffectiveTimes(recent, now)) == 0 {
 		return
 	}
 
-	datesOf := t.driver.view.DatesBySpot(recent, now)
+	datesOf := t.driver.view.EffectiveTimesByLocator(recent, now)
 	for _, id := range t.added {
 		l := t.listings.find(id)
 		isNew := l != nil && l.since == 0 && t.rows[id] == nil
-		if isNew && t.wasOwnerBefore(l.Spot, datesOf(l.Spot)) {
+		if isNew && t.wasOwnerBefore(l.Locator, datesOf(l.Locator)) {
 			t.releaseUnstartedItem(l, recent)
 		}
 	}
 }
 
 // wasOwnerBefore reports whether a process with this node's name owned an item just before one of
-// effectiveTimes. It is much cheaper than View.ReignOf, which sorts the times of all members.
-func (t *Table[S]) wasOwnerBefore(spot owner.Spot, effectiveTimes []time.Time) bool {
+// effectiveTimes. It is much cheaper than View.LastChangeOf, which sorts the times of all members.
+func (t *Table[S]) wasOwnerBefore(locator owner.Locator, effectiveTimes []time.Time) bool {
 	return slices.ContainsFunc(effectiveTimes, func(at time.Time) bool {
-		m, _ := t.driver.view.OwnerOf(spot, at.Add(-1))
+		m, _ := t.driver.view.OwnerOf(locator, at.Add(-1))
 		return m.Name == t.driver.cfg.Self
 	})
 }
@@ -163,14 +163,14 @@ func (t *Table[S]) wasOwnerBefore(spot owner.Spot, effectiveTimes []time.Time) b
 // node after recent.
 func (t *Table[S]) releaseUnstartedItem(l *listing, recent time.Time) {
 	d := t.driver
-	successor, isSelf := d.findOwner(Item[S]{Spot: l.Spot}, d.now)
-	moved, former := d.view.ReignOf(l.Spot, d.now)
+	successor, isSelf := d.findOwner(Item[S]{Locator: l.Locator}, d.now)
+	moved, former := d.view.LastChangeOf(l.Locator, d.now)
 	if isSelf || former.Name != d.cfg.Self || !moved.After(recent) {
 		return
 	}
 
 	// After two moves in quick succession, the state of an earlier owner may still be in transit.
-	acquired, _ := d.view.ReignOf(l.Spot, moved.Add(-1))
+	acquired, _ := d.view.LastChangeOf(l.Locator, moved.Add(-1))
 	if d.now.Sub(acquired) < discoveryLag {
 		return
 	}
@@ -218,7 +218,7 @@ func (t *Table[S]) acquireItem(x *row[S]) {
 		return
 	}
 
-	since, before := t.driver.view.ReignOf(x.Spot, t.driver.now)
+	since, before := t.driver.view.LastChangeOf(x.Locator, t.driver.now)
 
 	// An item that appeared long after the move has had no former owner, so a wait would only time out.
 	known := x.listed.Add(-discoveryLag)
@@ -333,7 +333,7 @@ func (t *Table[S]) Next() time.Time {
 	d := t.driver
 	at := earliest(d.Next(), earliest(t.copyAt, t.dropAt))
 	at = earliest(at, t.resumeAt)
-	if effectiveTimes := d.view.Dates(d.now, d.now.Add(horizon)); len(effectiveTimes) > 0 {
+	if effectiveTimes := d.view.EffectiveTimes(d.now, d.now.Add(horizon)); len(effectiveTimes) > 0 {
 		return earliest(at, effectiveTimes[0])
 	}
 	return at

@@ -243,8 +243,8 @@ func TestTableKeepsNoStateForItemsOfOtherNodes(t *testing.T) {
 	var entries []Entry
 	owned := 0
 	for id := range uint64(100) {
-		entries = append(entries, Entry{ID: id, Spot: owner.Spot{Key: owner.StringKey(fmt.Sprint(id))}})
-		if m, _ := view.OwnerOf(entries[id].Spot, now); m.Name == "a" {
+		entries = append(entries, Entry{ID: id, Locator: owner.Locator{Key: owner.StringKey(fmt.Sprint(id))}})
+		if m, _ := view.OwnerOf(entries[id].Locator, now); m.Name == "a" {
 			owned++
 		}
 		table.Set(now, entries)
@@ -272,7 +272,7 @@ func TestRolloutScansTheEntriesOnlyWhenAnItemMayArrive(t *testing.T) {
 
 	entries := make([]Entry, 20*nodes)
 	for i := range entries {
-		entries[i] = Entry{ID: uint64(i), Spot: owner.Spot{Key: owner.StringKey(fmt.Sprint(i))}}
+		entries[i] = Entry{ID: uint64(i), Locator: owner.Locator{Key: owner.StringKey(fmt.Sprint(i))}}
 	}
 	self := members[nodes-1].Name
 	table := NewTable(Config[int]{Self: self}, LogPolicy())
@@ -288,7 +288,7 @@ func TestRolloutScansTheEntriesOnlyWhenAnItemMayArrive(t *testing.T) {
 		}
 
 		for _, e := range entries {
-			if m, _ := view.OwnerOf(e.Spot, now); table.Owns(e.ID) != (m.Name == self) {
+			if m, _ := view.OwnerOf(e.Locator, now); table.Owns(e.ID) != (m.Name == self) {
 				t.Fatalf("second %d: item %d belongs to %s, but Owns is %t", second, e.ID, m.Name, table.Owns(e.ID))
 			}
 		}

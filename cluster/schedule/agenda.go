@@ -48,11 +48,11 @@ func (a *Agenda) findOwner(t *scheduledEntry, view owner.View, slot time.Time) (
 	if t.Here {
 		return owner.Member{Name: a.self}, true
 	}
-	return view.OwnerOf(t.toSpot(), slot)
+	return view.OwnerOf(t.toLocator(), slot)
 }
 
-func (e *scheduledEntry) toSpot() owner.Spot {
-	return owner.Spot{Key: e.Key, Foreign: e.Foreign, Fetch: e.Fetch, Place: e.Place}
+func (e *scheduledEntry) toLocator() owner.Locator {
+	return owner.Locator{Key: e.Key, Foreign: e.Foreign, Fetch: e.Fetch, Place: e.Place}
 }
 
 // latestSlot returns the latest slot that has passed.

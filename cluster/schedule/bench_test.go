@@ -11,7 +11,7 @@ import (
 
 // The benchmark scans 100,000 keys after one of 1,000 nodes has died.
 func BenchmarkViewChange100kKeys1000Nodes(b *testing.B) {
-	for _, q := range []owner.Quorum{{}, {Size: 900, Patience: time.Minute}} {
+	for _, q := range []owner.Quorum{{}, {Size: 900, Timeout: time.Minute}} {
 		b.Run(fmt.Sprintf("quorum=%d", q.Size), func(b *testing.B) {
 			now := time.Now().Round(0)
 			members := make([]owner.Member, 1000)

@@ -77,13 +77,13 @@ type Config struct {
 // An Entry schedules a slot of Key at every Interval, which must be positive.
 type Entry struct {
 	Key      owner.Key
-	Foreign  owner.Key // as in owner.Spot
+	Foreign  owner.Key // as in owner.Locator
 	Interval time.Duration
 	Here     bool // only this node can serve it, regardless of the View
 
 	Gone       bool          // the target is no longer listed, and has slots only to end its series
 	Continuous bool          // its work may take the whole interval, so slots shift only to later times
-	Fetch      owner.Key     // as in owner.Spot
+	Fetch      owner.Key     // as in owner.Locator
 	Place      owner.Place   // likewise
 	Labels     labels.Labels // order the targets with one fetch key; equal ones are ordered by Key
 }

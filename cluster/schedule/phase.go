@@ -126,13 +126,13 @@ func (e *scheduledEntry) continueSlots(old *scheduledEntry) {
 
 // announceMoves adds the targets that leave this node at an upcoming effective time to the round.
 func (a *Agenda) announceMoves(now time.Time) {
-	datesOf := a.view.DatesBySpot(now, now.Add(maxLead))
+	datesOf := a.view.EffectiveTimesByLocator(now, now.Add(maxLead))
 	for t := range a.queue.all {
 		if t.Fetch == 0 || t.Gone {
 			continue
 		}
 
-		effectiveTimes := datesOf(t.toSpot())
+		effectiveTimes := datesOf(t.toLocator())
 		for i, effectiveTime := range effectiveTimes {
 			isLeaving := a.ownsSlot(t, effectiveTime.Add(-1)) && !a.ownsSlot(t, effectiveTime)
 			if isLeaving && a.view.UsesFetchKeys(effectiveTime) {

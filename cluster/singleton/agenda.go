@@ -75,7 +75,7 @@ func (a *Agenda) takeActs() []Act {
 func (a *Agenda) Set(keys []owner.Key) []Act {
 	entries := make([]ownership.Entry, len(keys))
 	for i, key := range keys {
-		entries[i] = ownership.Entry{ID: uint64(key), Spot: owner.Spot{Key: key}}
+		entries[i] = ownership.Entry{ID: uint64(key), Locator: owner.Locator{Key: key}}
 	}
 
 	a.table.Set(a.now, entries)

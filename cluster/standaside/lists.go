@@ -17,7 +17,7 @@ const staleAfter = 45 * time.Second
 
 // A listCheck finds stale discovery. A component is suspect when more than half of the nodes, with
 // the same configuration, agree on a list that is ahead of this node's. It is stale if the list
-// here then stays unchanged and behind for too long: see findPatience. The other lists may change
+// here then stays unchanged and behind for too long: see findTimeout. The other lists may change
 // meanwhile.
 type listCheck struct {
 	suspects   map[string]*suspectList // by component
@@ -76,13 +76,13 @@ func (c *listCheck) recordReports(now time.Time, own Report, peers map[string]Re
 		components[id] = true
 	}
 	for id := range components {
-		c.updateSuspect(now, id, countLists(id, own, peers), nodes, findPatience(own))
+		c.updateSuspect(now, id, countLists(id, own, peers), nodes, findTimeout(own))
 	}
 }
 
-// findPatience returns how long a list of this node may be behind. While its discovery works, the
+// findTimeout returns how long a list of this node may be behind. While its discovery works, the
 // next refresh may just come later than those of the peers.
-func findPatience(own Report) time.Duration {
+func findTimeout(own Report) time.Duration {
 	if len(own.Failing) > 0 {
 		return staleAfter
 	}
@@ -120,7 +120,7 @@ func countLists(component string, own Report, peers map[string]Report) listTally
 
 // updateSuspect advances the state of one component. A stale one recovers only when most nodes are seen
 // level with this one, so silent peers or a reload do not end the fault.
-func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, nodes int, patience time.Duration) {
+func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, nodes int, timeout time.Duration) {
 	s := c.suspects[component]
 	if s != nil {
 		isLevel := 2*t.level > nodes
@@ -139,7 +139,7 @@ func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, 
 	}
 
 	if s != nil && 2*t.ahead > nodes {
-		s.isStale = s.isStale || now.Sub(s.since) >= patience
+		s.isStale = s.isStale || now.Sub(s.since) >= timeout
 		s.detail = fmt.Sprintf("%s has %s here, and most nodes have another list with %s",
 			component, humanize.CountOf(t.own.Count, "target"), humanize.Number(t.common.Count))
 	}

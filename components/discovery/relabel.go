@@ -23,12 +23,12 @@ import (
 func Relabel() component.Kind {
 	kind := component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).
 		As(accounting.RoleProcessor, component.RunsOffline, component.ExportsOnBuild, component.HasRules).Shows(live.Targets)
-	kind.Lint = func(a any) []component.Mistake { return lintMetricName(a.(targetRules)) }
+	kind.Lint = func(a any) []component.ArgumentError { return lintMetricName(a.(targetRules)) }
 	return kind
 }
 
 // lintMetricName finds a rule that is meant for series.
-func lintMetricName(a targetRules) []component.Mistake {
+func lintMetricName(a targetRules) []component.ArgumentError {
 	const name = "__name__"
 	for _, r := range a.Rules {
 		if r.TargetLabel == name {
@@ -37,7 +37,7 @@ func lintMetricName(a targetRules) []component.Mistake {
 
 		hasName := func(t args.Target) bool { return t.Target.Has(name) }
 		if slices.Contains(r.SourceLabels, name) && !slices.ContainsFunc(a.Targets, hasName) {
-			return []component.Mistake{{Text: `targets have no label "__name__"; to select metrics, use prometheus.relabel`}}
+			return []component.ArgumentError{{Text: `targets have no label "__name__"; to select metrics, use prometheus.relabel`}}
 		}
 	}
 	return nil

@@ -124,9 +124,9 @@ func (k *kubeState) buildTarget(shard kubestate.Shard) args.Target {
 }
 
 // locateShard returns the keys that prometheus.scrape derives from the target of a shard.
-func (k *kubeState) locateShard(shard kubestate.Shard) owner.Spot {
+func (k *kubeState) locateShard(shard kubestate.Shard) owner.Locator {
 	labels := k.buildTarget(shard).Target
-	return owner.Spot{Key: owner.TargetKey(labels), Fetch: owner.FetchKey(labels), Place: owner.PlaceOf(labels)}
+	return owner.Locator{Key: owner.TargetKey(labels), Fetch: owner.FetchKey(labels), Place: owner.PlaceOf(labels)}
 }
 
 func (k *kubeState) exportShards(shards []kubestate.Shard) {

@@ -274,7 +274,7 @@ func checkReportedStatus(t *testing.T, f basicScraper) {
 		t.Errorf("debug info: %+v", d)
 	}
 	list := f.Targets()
-	if len(list) != 1 || list[0].URL != "http://10.0.0.1:9090/metrics" || !list[0].Clustered || f.Census().Count != 1 {
+	if len(list) != 1 || list[0].URL != "http://10.0.0.1:9090/metrics" || !list[0].Clustered || f.TargetSummary().Count != 1 {
 		t.Fatalf("targets: %+v", list)
 	}
 	discovered, _ := f.Discovered(list[0].Key)

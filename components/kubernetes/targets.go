@@ -38,9 +38,9 @@ func (s *operatorScraper) Summaries(yield func(status.Target) bool) {
 	}
 }
 
-// Census summarises the target list: see component.Scraper.
-func (s *operatorScraper) Census() status.Census {
-	c := s.pools.Census()
+// TargetSummary summarises the target list: see component.Scraper.
+func (s *operatorScraper) TargetSummary() status.TargetSummary {
+	c := s.pools.TargetSummary()
 	c.Component = s.env.ID
 	c.Clustered = s.isClustered()
 	return c

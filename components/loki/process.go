@@ -15,9 +15,9 @@ import (
 func Process() component.Kind {
 	kind := component.Of[processArguments, processExports]("loki.process", newProcess).
 		As(accounting.RoleProcessor, component.RunsOffline, component.HasStages).Shows(live.Logs)
-	kind.Lint = func(args any) (found []component.Mistake) {
+	kind.Lint = func(args any) (found []component.ArgumentError) {
 		for _, text := range process.Lint(convertStages(args.(processArguments).Stages)) {
-			found = append(found, component.Mistake{Text: text})
+			found = append(found, component.ArgumentError{Text: text})
 		}
 		return found
 	}

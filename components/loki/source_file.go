@@ -25,23 +25,23 @@ import (
 
 // SourceFile returns the component type loki.source.file.
 func SourceFile() component.Kind {
-	tailers := &tail.Circle{} // shared by all instances
+	tailers := &tail.PositionGroup{} // shared by all instances
 	build := func(env component.Env, a fileArguments) (component.Instance[fileArguments], error) {
 		return newSourceFile(env, a, tailers)
 	}
 
 	kind := component.Of[fileArguments, component.None]("loki.source.file", build).
 		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions).Shows(live.Logs)
-	kind.Lint = func(args any) []component.Mistake { return lintPatterns(args.(fileArguments)) }
+	kind.Lint = func(args any) []component.ArgumentError { return lintPatterns(args.(fileArguments)) }
 	return kind
 }
 
 // lintPatterns reports a glob pattern that would be treated as a file name.
-func lintPatterns(a fileArguments) []component.Mistake {
+func lintPatterns(a fileArguments) []component.ArgumentError {
 	for _, t := range a.Targets {
 		if path := t.Target.Get("__path__"); !a.Match.Enabled && strings.Contains(path, "*") {
 			text := path + " is read as the name of one file; for a pattern, add file_match { enabled = true }"
-			return []component.Mistake{{Path: []string{"targets"}, Text: text}}
+			return []component.ArgumentError{{Path: []string{"targets"}, Text: text}}
 		}
 	}
 	return nil
@@ -157,15 +157,15 @@ type sourceFile struct {
 	missingPath  filematch.Note
 }
 
-func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (component.Instance[fileArguments], error) {
+func newSourceFile(env component.Env, a fileArguments, tailers *tail.PositionGroup) (component.Instance[fileArguments], error) {
 	tailer, err := tail.New(tail.Config{
-		Dir:      env.Dir,
-		Log:      env.Log,
-		Registry: env.Registry,
-		Drain:    env.Drain,
-		Live:     env.Live,
-		Flow:     env.Flow,
-		Circle:   tailers,
+		Dir:           env.Dir,
+		Log:           env.Log,
+		Registry:      env.Registry,
+		Drain:         env.Drain,
+		Live:          env.Live,
+		Flow:          env.Flow,
+		PositionGroup: tailers,
 	}, a.buildSettings())
 	if err != nil {
 		return nil, err

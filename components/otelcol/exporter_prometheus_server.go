@@ -55,7 +55,7 @@ func checkPrometheusServer(m values) error {
 }
 
 // lintMetricSuffixes finds add_metric_suffixes = false, which upstream accepts but ignores.
-func (k *kind) lintMetricSuffixes(args any) []kinds.Mistake {
+func (k *kind) lintMetricSuffixes(args any) []kinds.ArgumentError {
 	m := values{}
 	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
 
@@ -65,5 +65,5 @@ func (k *kind) lintMetricSuffixes(args any) []kinds.Mistake {
 
 	text := "add_metric_suffixes has no effect, as in the Collector; " +
 		`write translation_strategy = "UnderscoreEscapingWithoutSuffixes"`
-	return []kinds.Mistake{{Path: []string{"add_metric_suffixes"}, Text: text}}
+	return []kinds.ArgumentError{{Path: []string{"add_metric_suffixes"}, Text: text}}
 }

@@ -31,7 +31,7 @@ func listSignals(name string) []string {
 }
 
 // lintHTTPEndpoint finds an endpoint that already has the path which the exporter appends.
-func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
+func (k *kind) lintHTTPEndpoint(args any) []component.ArgumentError {
 	m := values{}
 	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
 
@@ -41,20 +41,22 @@ func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
 		hasPath := strings.HasSuffix(strings.TrimSuffix(endpoint, "/"), path)
 		if hasPath && m[fmt.Sprint(signal, "_endpoint")] == nil {
 			text := fmt.Sprintf("requests will go to %s%[1]s; remove %[1]s from endpoint, or set %s_endpoint", path, signal)
-			return []component.Mistake{{Path: []string{"client", "endpoint"}, Text: text}}
+			return []component.ArgumentError{{Path: []string{"client", "endpoint"}, Text: text}}
 		}
 	}
 	return nil
 }
 
 // lintHeaders finds the headers of otelcol.auth.headers that would not arrive as intended.
-func (k *kind) lintHeaders(arguments any) (found []component.Mistake) {
+func (k *kind) lintHeaders(arguments any) (found []component.ArgumentError) {
 	cfg, _, err := k.buildConfig(arguments)
 	if err != nil {
 		return nil // the kind's Check reports it
 	}
 
-	report := func(text string) { found = append(found, component.Mistake{Path: []string{"header"}, Text: text}) }
+	report := func(text string) {
+		found = append(found, component.ArgumentError{Path: []string{"header"}, Text: text})
+	}
 	for _, h := range cfg.(*headerssetterextension.Config).HeadersConfig {
 		if h.Key != nil && strings.EqualFold(*h.Key, "Host") {
 			report("the header Host has no effect here; " +
@@ -76,13 +78,13 @@ func lacksProtocol(c *otlpreceiver.Config) bool {
 }
 
 // lintOTLP finds an otelcol.receiver.otlp that receives nothing, or two signals at one path.
-func (k *kind) lintOTLP(args any) []component.Mistake {
+func (k *kind) lintOTLP(args any) []component.ArgumentError {
 	cfg, _, err := k.buildConfig(args)
 	if err != nil {
 		return nil // the kind's Check reports it
 	}
 	if lacksProtocol(cfg.(*otlpreceiver.Config)) {
-		return []component.Mistake{{Text: "it receives nothing; add a grpc or an http block"}}
+		return []component.ArgumentError{{Text: "it receives nothing; add a grpc or an http block"}}
 	}
 
 	http := cfg.(*otlpreceiver.Config).Protocols.HTTP.Get()
@@ -100,7 +102,7 @@ func (k *kind) lintOTLP(args any) []component.Mistake {
 			if paths[a] == paths[b] {
 				text := fmt.Sprintf("%s_url_path and %s_url_path are both %s, "+
 					"so the receiver cannot start with outputs for both", a, b, paths[a])
-				return []component.Mistake{{Path: []string{"http"}, Text: text}}
+				return []component.ArgumentError{{Path: []string{"http"}, Text: text}}
 			}
 		}
 	}

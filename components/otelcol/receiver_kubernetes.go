@@ -53,14 +53,14 @@ func removeVolumeAttributes(m values) {
 }
 
 // lintVolumeAttributes finds the volumeAttributes that are enabled.
-func (k *kind) lintVolumeAttributes(args any) (found []kinds.Mistake) {
+func (k *kind) lintVolumeAttributes(args any) (found []kinds.ArgumentError) {
 	m := values{}
 	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
 
 	for _, name := range volumeAttributes {
 		if ensureSection(m, []string{"resource_attributes", name})["enabled"] == true {
 			text := "the resource attribute " + name + " is not collected, as in the Collector; remove it"
-			found = append(found, kinds.Mistake{Path: []string{"resource_attributes"}, Text: text})
+			found = append(found, kinds.ArgumentError{Path: []string{"resource_attributes"}, Text: text})
 		}
 	}
 	return found

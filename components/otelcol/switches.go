@@ -25,7 +25,7 @@ func convertSwitches(t reflect.Type, path, ignored []string) func(any) (any, err
 
 		for _, name := range slices.Sorted(maps.Keys(switches)) {
 			if err := checkSwitch(t, name, switches[name]); err != nil && !slices.Contains(ignored, name) {
-				return nil, kinds.Mistake{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}
+				return nil, kinds.ArgumentError{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}
 			}
 			maps.Copy(ensureSection(converted, []string{name}), switches[name]) // a copy can take defaults
 		}

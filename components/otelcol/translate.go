@@ -79,7 +79,7 @@ func (f field) translateAttribute(argument any, m values) error {
 	if f.convert != nil {
 		var err error
 		value, err = f.convert(value)
-		if _, hasPath := errors.AsType[kinds.Mistake](err); hasPath {
+		if _, hasPath := errors.AsType[kinds.ArgumentError](err); hasPath {
 			return err
 		}
 		if err != nil {
@@ -261,7 +261,7 @@ var messageReplacer = strings.NewReplacer(
 	"greater or equal to send_batch_size", "greater or equal to send_batch_size, or 0; it is 3000 by default",
 )
 
-// translateError rewrites an upstream error to use argument names. It returns one kinds.Mistake for
+// translateError rewrites an upstream error to use argument names. It returns one kinds.ArgumentError for
 // each line.
 func (s *schema) translateError(err error) error {
 	if err == nil {
@@ -289,7 +289,7 @@ func (s *schema) translateError(err error) error {
 		if n := len(path); n > 0 {
 			line = strings.Join(path, " > ") + ": " + strings.TrimPrefix(line, "'"+path[n-1]+"' ")
 		}
-		errs = append(errs, kinds.Mistake{Path: path, Text: line})
+		errs = append(errs, kinds.ArgumentError{Path: path, Text: line})
 	}
 	return errors.Join(errs...)
 }

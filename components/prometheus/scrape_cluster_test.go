@@ -129,7 +129,7 @@ func TestExportersOfThisHostAreNotShared(t *testing.T) {
 			t.Errorf("%s: shared %t", target.Labels, target.Clustered)
 		}
 	}
-	if census := c.Census(); census.Count != 1 {
-		t.Errorf("nodes share %d targets; want 1", census.Count)
+	if targetSummary := c.TargetSummary(); targetSummary.Count != 1 {
+		t.Errorf("nodes share %d targets; want 1", targetSummary.Count)
 	}
 }

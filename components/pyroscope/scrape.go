@@ -236,12 +236,12 @@ func (s *pyroscopeScrape) Targets() []status.Target {
 	return list
 }
 
-// Census summarises the target list: see component.Scraper.
-func (s *pyroscopeScrape) Census() status.Census {
-	census := s.pool.Census()
-	census.Component = s.env.ID
-	census.Clustered = s.isClustered()
-	return census
+// TargetSummary summarises the target list: see component.Scraper.
+func (s *pyroscopeScrape) TargetSummary() status.TargetSummary {
+	targetSummary := s.pool.TargetSummary()
+	targetSummary.Component = s.env.ID
+	targetSummary.Clustered = s.isClustered()
+	return targetSummary
 }
 
 // Costs returns the cost of each target: see component.Weigher.

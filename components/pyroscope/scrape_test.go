@@ -145,7 +145,7 @@ profiling_config {
 		t.Errorf("debug info %+v", d)
 	}
 	key := list[0].Key
-	if lset, ok := c.Discovered(key); !ok || lset.Get("service_name") != "x" || len(c.Scrapes(key)) == 0 || c.Census().Count != 1 {
+	if lset, ok := c.Discovered(key); !ok || lset.Get("service_name") != "x" || len(c.Scrapes(key)) == 0 || c.TargetSummary().Count != 1 {
 		t.Errorf("discovered %s, %t, %d scrapes", lset, ok, len(c.Scrapes(key)))
 	}
 }

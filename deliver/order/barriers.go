@@ -66,7 +66,7 @@ func (b *Barriers) SetView(view owner.View, now time.Time) {
 
 	b.view = view
 	b.seen = now
-	b.scheduled = view.Dates(now, now.AddDate(1, 0, 0))
+	b.scheduled = view.EffectiveTimes(now, now.AddDate(1, 0, 0))
 }
 
 // Confirm records that the view is still current. After a pause, peers may have taken over nevertheless.

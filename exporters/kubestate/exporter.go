@@ -31,11 +31,11 @@ var ErrUnknownShard = errors.New("unknown shard")
 
 // Config connects an Exporter to its node. Only Run calls its functions, which must not block.
 type Config struct {
-	Node    *owner.HostWatcher     // nil: there is no cluster, so the node watches all shards
-	Memory  *memory.Account        // admits the stored series; nil: no limit
-	Locate  func(Shard) owner.Spot // returns the keys of a shard's target
-	Publish func([]Shard)          // receives all shards once they are known, and after each change
-	Report  func(Status)           // is called periodically
+	Node    *owner.HostWatcher        // nil: there is no cluster, so the node watches all shards
+	Memory  *memory.Account           // admits the stored series; nil: no limit
+	Locate  func(Shard) owner.Locator // returns the keys of a shard's target
+	Publish func([]Shard)             // receives all shards once they are known, and after each change
+	Report  func(Status)              // is called periodically
 }
 
 // An Exporter watches the shards of a node, and serves their pages. It is safe for concurrent use.

@@ -55,7 +55,7 @@ func TestOnlyOwnerAndSuccessorWatch(t *testing.T) {
 			t.Helper()
 			for _, shard := range e.shards.Load() {
 				first, _ := view.Load().OwnerOf(locate(shard), at)
-				second, _ := view.Load().HeirOf(locate(shard), at)
+				second, _ := view.Load().SuccessorOf(locate(shard), at)
 				isWatched := slices.Contains(e.status.Load().Watched, shard)
 				if isWatched != (first.Name == "a" || second.Name == "a") {
 					t.Errorf("%s of %s and %s: watched is %t", shard, first.Name, second.Name, isWatched)

@@ -62,7 +62,9 @@ func addPod(api *kubefake.Server, namespace, name string) {
 	})
 }
 
-func locate(s Shard) owner.Spot { return owner.Spot{Key: owner.Key(xxhash.Sum64String(string(s)))} }
+func locate(s Shard) owner.Locator {
+	return owner.Locator{Key: owner.Key(xxhash.Sum64String(string(s)))}
+}
 
 const memoryLimitBytes = 1 << 30
 

@@ -30,9 +30,9 @@ type session struct {
 
 	published []Shard // only run uses it
 
-	mu      sync.Mutex
-	spots   map[Shard]owner.Spot // of all shards; nil before they are known, and after the session
-	watched map[Shard]*watchedShard
+	mu       sync.Mutex
+	locators map[Shard]owner.Locator // of all shards; nil before they are known, and after the session
+	watched  map[Shard]*watchedShard
 }
 
 // run keeps the shards, the watches and the status up to date until ctx is done.
@@ -64,7 +64,7 @@ func (s *session) run(ctx context.Context) {
 
 func (s *session) close() {
 	s.mu.Lock()
-	s.spots = nil
+	s.locators = nil
 	s.watched = nil
 	s.mu.Unlock()
 
@@ -100,13 +100,13 @@ func (s *session) syncShards() bool {
 		return true
 	}
 
-	spots := map[Shard]owner.Spot{}
+	locators := map[Shard]owner.Locator{}
 	for _, shard := range shards {
-		spots[shard] = s.cfg.Locate(shard)
+		locators[shard] = s.cfg.Locate(shard)
 	}
 
 	s.mu.Lock()
-	s.spots = spots
+	s.locators = locators
 	s.mu.Unlock()
 
 	s.published = append([]Shard{}, shards...)
@@ -116,7 +116,7 @@ func (s *session) syncShards() bool {
 
 // syncWatches starts and stops watches. It reports false while the node does not know its peers.
 func (s *session) syncWatches(now time.Time) bool {
-	isAssigned := func(owner.Spot) bool { return true }
+	isAssigned := func(owner.Locator) bool { return true }
 	if node := s.cfg.Node; node != nil {
 		view, isKnown := node.Preview()
 		if !isKnown {
@@ -128,8 +128,8 @@ func (s *session) syncWatches(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for shard, spot := range s.spots {
-		if isAssigned(spot) {
+	for shard, locator := range s.locators {
+		if isAssigned(locator) {
 			s.watchLocked(shard).assignedAt = now
 		}
 	}
@@ -205,12 +205,12 @@ func (s *session) watchForScrape(shard Shard, now time.Time) (*watchedShard, err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.spots == nil {
+	if s.locators == nil {
 		return nil, errNotListed
 	}
 
 	// The scraper learns of a deleted namespace a little later, so its watch may still be read.
-	_, exists := s.spots[shard]
+	_, exists := s.locators[shard]
 	if !exists && s.watched[shard] == nil {
 		return nil, fmt.Errorf("%w %q", ErrUnknownShard, shard)
 	}

@@ -58,12 +58,14 @@ const horizon = time.Hour
 
 // newAssignment returns a function that reports whether the node self is the owner or the successor
 // of a target, at now or after an announced change.
-func newAssignment(view owner.View, self string, now time.Time) func(owner.Spot) bool {
-	datesOf := view.DatesBySpot(now, now.Add(horizon))
+func newAssignment(view owner.View, self string, now time.Time) func(owner.Locator) bool {
+	datesOf := view.EffectiveTimesByLocator(now, now.Add(horizon))
 	isSelf := func(m owner.Member, ok bool) bool { return ok && m.Name == self && !m.Peer }
 
-	return func(spot owner.Spot) bool {
-		isAssignedAt := func(t time.Time) bool { return isSelf(view.OwnerOf(spot, t)) || isSelf(view.HeirOf(spot, t)) }
-		return isAssignedAt(now) || slices.ContainsFunc(datesOf(spot), isAssignedAt)
+	return func(locator owner.Locator) bool {
+		isAssignedAt := func(t time.Time) bool {
+			return isSelf(view.OwnerOf(locator, t)) || isSelf(view.SuccessorOf(locator, t))
+		}
+		return isAssignedAt(now) || slices.ContainsFunc(datesOf(locator), isAssignedAt)
 	}
 }

@@ -19,8 +19,8 @@ type totals struct {
 	room  float64 // bytes that an average node offers for that
 	limit float64 // of an average node
 
-	series, rejectedSeries  float64
-	rejectedTargets, giants int
+	series, rejectedSeries            float64
+	rejectedTargets, oversizedTargets int
 
 	isAnyFull bool
 	obstacle  string // of the first node that has one, even if it does not serve
@@ -44,7 +44,7 @@ func sumUsage(nodes []usage) (t totals) {
 		t.series += float64(u.Series)
 		t.rejectedSeries += float64(u.RejectedSeries)
 		t.rejectedTargets += u.RejectedTargets
-		t.giants += u.Giants
+		t.oversizedTargets += u.OversizedTargets
 	}
 
 	t.limit /= max(serving, 1)

@@ -56,7 +56,7 @@ func (m *Monitor) measureUsage() usage {
 
 	var owned []status.Cost
 	for _, c := range costs {
-		if member, ok := view.OwnerOf(c.Spot(), now); ok && c.Shared && m.isSelf(member) {
+		if member, ok := view.OwnerOf(c.Locator(), now); ok && c.Shared && m.isSelf(member) {
 			owned = append(owned, c)
 		}
 	}

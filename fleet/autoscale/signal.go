@@ -195,8 +195,8 @@ func (s *signal) describe(t totals, least int, obstacle string) string {
 	switch {
 	case t.rejectedTargets > 0:
 		return formatTargets(t.rejectedTargets) + " rejected for memory"
-	case t.giants > 0:
-		return "more nodes cannot help: " + formatTargets(t.giants) + " too large for the memory of a node"
+	case t.oversizedTargets > 0:
+		return "more nodes cannot help: " + formatTargets(t.oversizedTargets) + " too large for the memory of a node"
 	case least < s.Needed && obstacle != "":
 		return fmt.Sprintf("%d nodes would do, but %s", least, obstacle)
 	case least < s.Needed && s.At.Before(s.SettleAt):

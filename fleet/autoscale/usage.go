@@ -34,11 +34,11 @@ type usage struct {
 	MostSeries int `json:"mostSeries,omitempty"` // the largest value that Series has had
 
 	// The shared targets that it owns.
-	Series          int   `json:"series"` // of the accepted ones
-	RejectedSeries  int   `json:"rejectedSeries,omitempty"`
-	RejectedTargets int   `json:"rejectedTargets,omitempty"`
-	RejectedBytes   int64 `json:"rejectedBytes,omitempty"`
-	Giants          int   `json:"giants,omitempty"` // rejected targets that fit no node; the other fields omit them
+	Series           int   `json:"series"` // of the accepted ones
+	RejectedSeries   int   `json:"rejectedSeries,omitempty"`
+	RejectedTargets  int   `json:"rejectedTargets,omitempty"`
+	RejectedBytes    int64 `json:"rejectedBytes,omitempty"`
+	OversizedTargets int   `json:"giants,omitempty"` // rejected targets that fit no node; the other fields omit them
 
 	Served   time.Duration `json:"served"`             // time since it began to serve; 0: it does not serve
 	Obstacle string        `json:"obstacle,omitempty"` // why no node may be removed, as a sentence
@@ -51,7 +51,7 @@ func (u *usage) addTargets(owned []status.Cost) {
 		case c.RejectedBytes == 0:
 			u.Series += c.Series
 		case c.RejectedBytes > u.Limit-u.Fixed:
-			u.Giants++
+			u.OversizedTargets++
 		default:
 			u.RejectedTargets++
 			u.RejectedSeries += c.Series

@@ -51,19 +51,19 @@ const (
 // Config holds the settings and data sources of an Adviser. The functions must be safe for
 // concurrent use.
 type Config struct {
-	Self       string // this node's name in View
-	Mode       Mode
-	Interval   time.Duration // between plans; 0: a minute. Only tests need another one
-	View       *cell.Cell[owner.View]
-	Costs      func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
-	Behind     func() time.Duration                // the age of the oldest backlog here that moves wait for; may be nil
-	Fault      func() string                       // why this node cannot do its work, or ""; may be nil
-	IsStarved  func() bool                         // this node is short of CPU time; may be nil
-	Census     func() []status.Census              // of the components that share targets or logs; may be nil
-	Capacity   func() int64                        // bytes of memory that this node may use; 0: there is no limit
-	Used       func() int64                        // bytes of memory that it uses; 0: not known
-	ConfigHash func() string                       // of the running configuration
-	Name       func(owner.Key) (name, unit string) // of a target or a log: see balance.Advice
+	Self          string // this node's name in View
+	Mode          Mode
+	Interval      time.Duration // between plans; 0: a minute. Only tests need another one
+	View          *cell.Cell[owner.View]
+	Costs         func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
+	Behind        func() time.Duration                // the age of the oldest backlog here that moves wait for; may be nil
+	Fault         func() string                       // why this node cannot do its work, or ""; may be nil
+	IsStarved     func() bool                         // this node is short of CPU time; may be nil
+	TargetSummary func() []status.TargetSummary       // of the components that share targets or logs; may be nil
+	Capacity      func() int64                        // bytes of memory that this node may use; 0: there is no limit
+	Used          func() int64                        // bytes of memory that it uses; 0: not known
+	ConfigHash    func() string                       // of the running configuration
+	Name          func(owner.Key) (name, unit string) // of a target or a log: see balance.Advice
 
 	// Pressure returns the memory that this node's targets require, as a fraction of the memory at
 	// which it rejects new series. If it is nil or returns 0, Used determines whether the node is full.
@@ -198,8 +198,8 @@ func (a *Adviser) listHeldTokens(view owner.View) (tokens []owner.Token) {
 // logNewWarnings logs each problem that no placement can solve, when it first appears.
 func (a *Adviser) logNewWarnings(before, now *balance.State) {
 	before = cmp.Or(before, &balance.State{})
-	for _, g := range now.Giants {
-		if !slices.ContainsFunc(before.Giants, func(known balance.Heavy) bool { return known.URL == g.URL }) {
+	for _, g := range now.OversizedTargets {
+		if !slices.ContainsFunc(before.OversizedTargets, func(known balance.Heavy) bool { return known.URL == g.URL }) {
 			a.cfg.Log.Warn("a target is more than the fair share of a node; make it smaller, or run fewer and larger nodes",
 				"target", g.URL, "node", g.Node, "series", g.Series, "shares", fmt.Sprintf("%.1f", g.Share))
 		}

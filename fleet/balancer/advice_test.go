@@ -205,18 +205,18 @@ func TestObstaclesPauseBalancing(t *testing.T) {
 }
 
 // A target above a fair share is reported, and the other targets are balanced.
-func TestGiantIsReported(t *testing.T) {
+func TestOversizedTargetIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(5, 300, On)
-		giant := &w.targets[7]
+		oversizedTarget := &w.targets[7]
 		for _, c := range w.targets {
-			giant.Series += c.Series / 2
+			oversizedTarget.Series += c.Series / 2
 		}
-		giant.SamplesPerSecond = float64(giant.Series) / 15
+		oversizedTarget.SamplesPerSecond = float64(oversizedTarget.Series) / 15
 		w.run(t, 20*time.Minute+time.Second)
 		s := w.advisers["node-0"].State()
-		if len(s.Giants) != 1 || s.Giants[0].URL != fmt.Sprint("http://", uint64(giant.Key)) || s.Giants[0].Share < 1.5 {
-			t.Errorf("giants: %+v", s.Giants)
+		if len(s.OversizedTargets) != 1 || s.OversizedTargets[0].URL != fmt.Sprint("http://", uint64(oversizedTarget.Key)) || s.OversizedTargets[0].Share < 1.5 {
+			t.Errorf("giants: %+v", s.OversizedTargets)
 		}
 		slices.SortFunc(s.Loads, func(a, b balance.Share) int { return int(1000 * (b.Load - a.Load)) })
 		if s.Loads[1].Load > 1.05 {
@@ -225,7 +225,7 @@ func TestGiantIsReported(t *testing.T) {
 	})
 }
 
-func TestGiantOnAHostIsReportedOnlyWithoutRoom(t *testing.T) {
+func TestOversizedTargetOnAHostIsReportedOnlyWithoutRoom(t *testing.T) {
 	f := func(usedMiB int64, want int) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(3, 30, Advise)
@@ -242,8 +242,8 @@ func TestGiantOnAHostIsReportedOnlyWithoutRoom(t *testing.T) {
 			w.view.Set(owner.NewView(members...))
 
 			w.run(t, 5*time.Minute+time.Second)
-			if s := w.advisers["node-0"].State(); len(s.Giants) != want {
-				t.Errorf("with %d MiB in use, the giants are %+v; want %d", usedMiB, s.Giants, want)
+			if s := w.advisers["node-0"].State(); len(s.OversizedTargets) != want {
+				t.Errorf("with %d MiB in use, the giants are %+v; want %d", usedMiB, s.OversizedTargets, want)
 			}
 		})
 	}

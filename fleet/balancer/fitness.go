@@ -26,9 +26,9 @@ func (a *Adviser) addFitness(h *loadReport) {
 	}
 	h.Starved = a.cfg.IsStarved != nil && a.cfg.IsStarved()
 
-	if a.cfg.Census != nil {
+	if a.cfg.TargetSummary != nil {
 		h.Lists = map[string]listDigest{}
-		for _, c := range a.cfg.Census() {
+		for _, c := range a.cfg.TargetSummary() {
 			h.Lists[c.Component] = listDigest{c.Digest, c.Changed}
 		}
 	}

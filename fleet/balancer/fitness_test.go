@@ -13,9 +13,9 @@ import (
 )
 
 func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
-	newCensus := func(digest owner.SetDigest, age time.Duration) func() []status.Census {
-		return func() []status.Census {
-			return []status.Census{{Component: "scrape", Digest: digest, Changed: time.Now().Add(-age)}}
+	newTargetSummary := func(digest owner.SetDigest, age time.Duration) func() []status.TargetSummary {
+		return func() []status.TargetSummary {
+			return []status.TargetSummary{{Component: "scrape", Digest: digest, Changed: time.Now().Add(-age)}}
 		}
 	}
 	f := func(want string, edit func(*Config)) {
@@ -23,7 +23,7 @@ func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(5, 300, On)
 			for _, a := range w.advisers {
-				a.cfg.Census = newCensus(1, time.Second)
+				a.cfg.TargetSummary = newTargetSummary(1, time.Second)
 			}
 			edit(&w.advisers["node-3"].cfg)
 			w.runDuring(t, func() {
@@ -37,9 +37,9 @@ func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
 	}
 	const differs = "node-0 and node-3 have different targets in scrape"
 	f("node-3 cannot do its work: it flaps", func(c *Config) { c.Fault = func() string { return "it flaps" } })
-	f(differs, func(c *Config) { c.Census = newCensus(2, time.Minute) })
-	f(differs, func(c *Config) { c.Census = func() []status.Census { return nil } })
-	f("", func(c *Config) { c.Census = newCensus(2, 2*time.Second) }) // discovery changes all the time
+	f(differs, func(c *Config) { c.TargetSummary = newTargetSummary(2, time.Minute) })
+	f(differs, func(c *Config) { c.TargetSummary = func() []status.TargetSummary { return nil } })
+	f("", func(c *Config) { c.TargetSummary = newTargetSummary(2, 2*time.Second) }) // discovery changes all the time
 }
 
 func TestANodeThatIsShortOfCPUTimeOnlyGivesTargetsAway(t *testing.T) {

@@ -13,7 +13,7 @@ type metrics struct {
 	parts, plans *prometheus.CounterVec
 	moved        prometheus.Counter
 
-	load, paused, giants, loans, full *prometheus.Desc
+	load, paused, oversizedTargets, loans, full *prometheus.Desc
 }
 
 func newMetrics(a *Adviser) *metrics {
@@ -35,7 +35,7 @@ func newMetrics(a *Adviser) *metrics {
 			"Load of a node; 1 is its fair share. One node exports it for the cluster.", []string{"node"}, nil),
 		paused: prometheus.NewDesc("divvy_balance_paused",
 			"1 while load balancing is paused. One node exports it for the cluster.", nil, nil),
-		giants: prometheus.NewDesc("divvy_balance_giant_targets",
+		oversizedTargets: prometheus.NewDesc("divvy_balance_giant_targets",
 			"Targets that are more than any node's fair share. One node exports it for the cluster.", nil, nil),
 		full: prometheus.NewDesc("divvy_balance_full_nodes",
 			"Nodes that are short of memory, and give targets away. One node exports it for the cluster.", nil, nil),
@@ -74,7 +74,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.parts.Describe(ch)
 	m.plans.Describe(ch)
 	m.moved.Describe(ch)
-	for _, d := range []*prometheus.Desc{m.load, m.paused, m.giants, m.loans, m.full} {
+	for _, d := range []*prometheus.Desc{m.load, m.paused, m.oversizedTargets, m.loans, m.full} {
 		ch <- d
 	}
 }
@@ -105,6 +105,6 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(m.paused, paused)
 
-	gauge(m.giants, float64(len(s.Giants)))
+	gauge(m.oversizedTargets, float64(len(s.OversizedTargets)))
 	gauge(m.full, float64(len(s.Full)))
 }

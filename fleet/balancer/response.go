@@ -119,7 +119,7 @@ func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 	for _, c := range autoscale.EstimateRejected(a.cfg.Costs()) {
 		load := balance.Load{float64(c.Series), c.SamplesPerSecond}.Plus(balance.Others(c.Memory, c.CPU))
 		if c.Shared {
-			costs = append(costs, balance.Cost{Key: view.Locate(c.Spot(), now), Load: load, Place: c.Place})
+			costs = append(costs, balance.Cost{Key: view.Locate(c.Locator(), now), Load: load, Place: c.Place})
 		} else {
 			fixed = fixed.Plus(load)
 		}
@@ -151,7 +151,7 @@ func (a *Adviser) listLoansToEnd(leave []owner.Token) []owner.Token {
 	now := time.Now().Round(0)
 	view := a.cfg.View.Load()
 	assign := func(key owner.Key, zone string) owner.Assignment {
-		found, _ := view.Assign(owner.Spot{Key: key, Place: owner.NewPlace(owner.Location{Zone: zone})}, now)
+		found, _ := view.Assign(owner.Locator{Key: key, Place: owner.NewPlace(owner.Location{Zone: zone})}, now)
 		return found
 	}
 

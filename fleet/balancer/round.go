@@ -28,7 +28,7 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 	// With a node on each host, the number of nodes is not a choice, and their shares are small. A
 	// larger target, such as an API server, is a problem only if its node is short of memory.
 	if view.Locality(now) == owner.LocalityHost {
-		state.Giants = slices.DeleteFunc(state.Giants, func(g balance.Heavy) bool { return !slices.Contains(state.Full, g.Node) })
+		state.OversizedTargets = slices.DeleteFunc(state.OversizedTargets, func(g balance.Heavy) bool { return !slices.Contains(state.Full, g.Node) })
 	}
 
 	if err != nil {
@@ -145,7 +145,7 @@ func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, u
 	// and get even more targets.
 	since := now.Add(-a.SettleTime())
 	unsettled, isTolerable := findUnsettled(view, now, since, now.Add(horizon))
-	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
+	if dates := view.EffectiveTimes(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
 		untilSettled := dates[len(dates)-1].Sub(since) + time.Second
 		return "nodes or targets have just moved, or are about to", nil, min(a.cfg.Interval, untilSettled)
 	}

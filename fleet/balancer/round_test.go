@@ -60,21 +60,21 @@ func TestGrowingTargetsAreRebalancedRepeatedly(t *testing.T) {
 	})
 }
 
-// The limit also holds if the load stays uneven because of a Giant or the mode.
+// The limit also holds if the load stays uneven because of an OversizedTarget or the mode.
 func TestIdleTrafficIsUnderAKilobytePerMinuteAndNode(t *testing.T) {
-	f := func(mode Mode, giant int) {
+	f := func(mode Mode, oversizedTarget int) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(5, 1000, mode)
-			w.targets[0].Series *= giant
-			w.targets[0].SamplesPerSecond *= float64(giant)
+			w.targets[0].Series *= oversizedTarget
+			w.targets[0].SamplesPerSecond *= float64(oversizedTarget)
 			w.runDuring(t, func() {
 				time.Sleep(3 * time.Hour)
 				w.bytes.Store(0)
 				time.Sleep(2 * time.Hour)
 			})
 			each := w.bytes.Load() / 120 / 4
-			t.Logf("%s, largest target × %d: %d bytes", mode, giant, each)
+			t.Logf("%s, largest target × %d: %d bytes", mode, oversizedTarget, each)
 			if each == 0 || each > 500 {
 				t.Error("want 1 to 500, which leaves 500 for the overhead of HTTP")
 			}

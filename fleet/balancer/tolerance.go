@@ -29,7 +29,7 @@ func maxExcluded(size int) int {
 // period has another change, such as that of a loan.
 func findUnsettled(view owner.View, now, from, to time.Time) (names []string, isTolerable bool) {
 	isInPeriod := func(t time.Time) bool { return t.After(from) && !t.After(to) }
-	dates := view.Dates(from, to)
+	dates := view.EffectiveTimes(from, to)
 	for _, m := range view.Members() {
 		if isInPeriod(m.From) || isInPeriod(m.Until) {
 			names = append(names, m.Name)

@@ -11,44 +11,44 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
-// A keyState records the Books that have a key and the nodes that serve it.
+// A keyState records the OwnerTables that have a key and the nodes that serve it.
 type keyState struct {
-	books   uint64   // bit n: book n has the key
-	servers []string // node names, without duplicates
+	ownerTables uint64   // bit n: table n has the key
+	servers     []string // node names, without duplicates
 }
 
-// MaxBooks limits the number of Books in a comparison. More would add little information.
-const MaxBooks = 32
+// MaxOwnerTables limits the number of OwnerTables in a comparison. More would add little information.
+const MaxOwnerTables = 32
 
 // Odd is the set of keys that some nodes lack, or that are not served by exactly one node.
 type Odd map[owner.Key]*keyState
 
-// Compare compares at most MaxBooks books. It returns the odd keys and the number of other keys.
-func Compare(books []Book) (odd Odd, consistent int) {
+// Compare compares at most MaxOwnerTables tables. It returns the odd keys and the number of other keys.
+func Compare(ownerTables []OwnerTable) (odd Odd, consistent int) {
 	responded := map[string]bool{}
-	for _, b := range books {
+	for _, b := range ownerTables {
 		for _, n := range b.Nodes {
 			responded[n] = true
 		}
 	}
 
 	all := Odd{}
-	for n := range books {
-		b := &books[n]
+	for n := range ownerTables {
+		b := &ownerTables[n]
 		for i, key := range b.keys {
 			s := all[key]
 			if s == nil {
 				s = &keyState{}
 				all[key] = s
 			}
-			s.books |= 1 << n
+			s.ownerTables |= 1 << n
 			s.addServers(b, i, responded)
 		}
 	}
 
-	allBooks := uint64(1)<<len(books) - 1
+	allOwnerTables := uint64(1)<<len(ownerTables) - 1
 	for key, s := range all {
-		if s.books == allBooks && len(s.servers) == 1 {
+		if s.ownerTables == allOwnerTables && len(s.servers) == 1 {
 			delete(all, key)
 			consistent++
 		}
@@ -58,7 +58,7 @@ func Compare(books []Book) (odd Odd, consistent int) {
 
 // addServers records the nodes that serve the i-th key of b. A node that did not respond, or runs
 // other software, is assumed to serve the keys that it owns.
-func (s *keyState) addServers(b *Book, i int, responded map[string]bool) {
+func (s *keyState) addServers(b *OwnerTable, i int, responded map[string]bool) {
 	add := func(name string) {
 		if !slices.Contains(s.servers, name) {
 			s.servers = append(s.servers, name)
@@ -103,8 +103,8 @@ type Place struct {
 }
 
 // Judge computes the coverage from the results of Compare. marks has the Marks of the odd keys of
-// each book.
-func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
+// each table.
+func Judge(ownerTables []OwnerTable, odd Odd, consistent int, marks [][]Mark) Judgement {
 	j := Judgement{Targets: consistent}
 
 	byURL := map[string][]oddTarget{}
@@ -121,7 +121,7 @@ func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
 
 	for url, list := range byURL {
 		slices.SortFunc(list, func(a, b oddTarget) int { return cmp.Compare(a.Key, b.Key) })
-		p, targets := checkPlace(books, list)
+		p, targets := checkPlace(ownerTables, list)
 		p.URL = url
 		j.Targets += targets
 		j.Unowned += p.Unowned
@@ -152,23 +152,25 @@ type oddTarget struct {
 	*keyState
 }
 
-// isPartial reports whether some books lack the key.
-func (o *oddTarget) isPartial(books []Book) bool { return o.books != uint64(1)<<len(books)-1 }
+// isPartial reports whether some tables lack the key.
+func (o *oddTarget) isPartial(ownerTables []OwnerTable) bool {
+	return o.ownerTables != uint64(1)<<len(ownerTables)-1
+}
 
 // checkPlace computes the coverage of the odd targets at one URL. It groups targets that are equal
 // apart from the labels that differ between nodes. The expected number of scrapes for a group is
 // the largest number of its targets on any one node.
-func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
-	p.Labels, p.Values = findDifferingLabels(books, list)
+func checkPlace(ownerTables []OwnerTable, list []oddTarget) (p Place, targets int) {
+	p.Labels, p.Values = findDifferingLabels(ownerTables, list)
 
 	type count struct {
-		servings int
-		byBook   [MaxBooks]int
+		servings     int
+		byOwnerTable [MaxOwnerTables]int
 	}
 	counts := map[string]*count{}
 	for i := range list {
 		o := &list[i]
-		id := o.groupingKey(p.Labels, o.isPartial(books))
+		id := o.groupingKey(p.Labels, o.isPartial(ownerTables))
 		c := counts[id]
 		if c == nil {
 			c = &count{}
@@ -176,16 +178,16 @@ func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 		}
 
 		c.servings += len(o.servers)
-		for n := range books {
-			if o.books&(1<<n) != 0 {
-				c.byBook[n]++
+		for n := range ownerTables {
+			if o.ownerTables&(1<<n) != 0 {
+				c.byOwnerTable[n]++
 			}
 		}
 		p.Servers = append(p.Servers, o.servers...)
 	}
 
 	for _, c := range counts {
-		want := slices.Max(c.byBook[:])
+		want := slices.Max(c.byOwnerTable[:])
 		targets += want
 		p.Unowned += max(want-c.servings, 0)
 		p.Multiple += min(max(c.servings-want, 0), want)
@@ -193,8 +195,8 @@ func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 
 	slices.Sort(p.Servers)
 	p.Servers = slices.Compact(p.Servers)
-	p.missingOn = findNodesMissingTargets(books, list)
-	p.unclusteredOn = findUnclusteredNodes(books)
+	p.missingOn = findNodesMissingTargets(ownerTables, list)
+	p.unclusteredOn = findUnclusteredNodes(ownerTables)
 	return p, targets
 }
 
@@ -211,13 +213,13 @@ func (o *oddTarget) groupingKey(without []string, partial bool) string {
 }
 
 // findDifferingLabels returns the labels in which the nodes' targets at one URL differ, and the
-// values of the first such label by node. It returns none if only one book has extra targets, which
+// values of the first such label by node. It returns none if only one table has extra targets, which
 // are then simply missing from the others.
-func findDifferingLabels(books []Book, list []oddTarget) (names []string, values map[string][]string) {
-	own := map[int][]labels.Labels{} // labels of the partial targets, by book
+func findDifferingLabels(ownerTables []OwnerTable, list []oddTarget) (names []string, values map[string][]string) {
+	own := map[int][]labels.Labels{} // labels of the partial targets, by table
 	for i := range list {
-		for n := range books {
-			if o := &list[i]; o.isPartial(books) && o.books&(1<<n) != 0 {
+		for n := range ownerTables {
+			if o := &list[i]; o.isPartial(ownerTables) && o.ownerTables&(1<<n) != 0 {
 				own[n] = append(own[n], o.Labels)
 			}
 		}
@@ -227,19 +229,19 @@ func findDifferingLabels(books []Book, list []oddTarget) (names []string, values
 	}
 
 	for _, name := range listLabelNames(own) {
-		byBook := map[int][]string{}
+		byOwnerTable := map[int][]string{}
 		for n, sets := range own {
-			byBook[n] = listLabelValues(name, sets)
+			byOwnerTable[n] = listLabelValues(name, sets)
 		}
-		if !hasDifferentLists(byBook) {
+		if !hasDifferentLists(byOwnerTable) {
 			continue
 		}
 
 		names = append(names, name)
 		if values == nil {
 			values = map[string][]string{}
-			for n, v := range byBook {
-				for _, node := range books[n].Nodes {
+			for n, v := range byOwnerTable {
+				for _, node := range ownerTables[n].Nodes {
 					values[node] = slices.Compact(slices.Clone(v))
 				}
 			}
@@ -284,18 +286,18 @@ func hasDifferentLists(lists map[int][]string) bool {
 
 // findNodesMissingTargets returns the nodes that lack a target in list, and have only the targets
 // that are common to all nodes.
-func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
-	for n := range books {
+func findNodesMissingTargets(ownerTables []OwnerTable, list []oddTarget) (nodes []string) {
+	for n := range ownerTables {
 		var misses, hasExtra bool
 		for i := range list {
 			o := &list[i]
-			hasKey := o.books&(1<<n) != 0
-			isExtra := hasKey && o.isPartial(books)
+			hasKey := o.ownerTables&(1<<n) != 0
+			isExtra := hasKey && o.isPartial(ownerTables)
 			misses = misses || !hasKey
 			hasExtra = hasExtra || isExtra
 		}
 		if misses && !hasExtra {
-			nodes = append(nodes, books[n].Nodes...)
+			nodes = append(nodes, ownerTables[n].Nodes...)
 		}
 	}
 	slices.Sort(nodes)
@@ -304,9 +306,9 @@ func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
 
 // findUnclusteredNodes returns the nodes that scrape all targets of a component that is clustered
 // on other nodes.
-func findUnclusteredNodes(books []Book) (nodes []string) {
-	shared := slices.ContainsFunc(books, func(b Book) bool { return b.clustered })
-	for _, b := range books {
+func findUnclusteredNodes(ownerTables []OwnerTable) (nodes []string) {
+	shared := slices.ContainsFunc(ownerTables, func(b OwnerTable) bool { return b.clustered })
+	for _, b := range ownerTables {
 		if shared && !b.clustered && len(b.keys) > 0 {
 			nodes = append(nodes, b.Nodes...)
 		}

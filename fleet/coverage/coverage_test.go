@@ -33,9 +33,9 @@ func parseMark(target string) Mark {
 	return Mark{Key: owner.TargetKey(b.Labels()), URL: "http://" + words[0], Labels: b.Labels()}
 }
 
-// buildBook returns the book of a node, and its marks.
-func (n node) buildBook() (Book, []Mark) {
-	b := NewBook(n.name, n.owner != nil)
+// buildOwnerTable returns the table of a node, and its marks.
+func (n node) buildOwnerTable() (OwnerTable, []Mark) {
+	b := NewOwnerTable(n.name, n.owner != nil)
 	var marks []Mark
 	for _, t := range n.targets {
 		marks = append(marks, parseMark(t))
@@ -56,16 +56,16 @@ func (n node) buildBook() (Book, []Mark) {
 	return b, marks
 }
 
-// judgeNodes computes the coverage with a separate Book for each node.
+// judgeNodes computes the coverage with a separate OwnerTable for each node.
 func judgeNodes(nodes ...node) Judgement {
-	var books []Book
+	var ownerTables []OwnerTable
 	var marks [][]Mark
 	for _, n := range nodes {
-		b, m := n.buildBook()
-		books, marks = append(books, b), append(marks, m)
+		b, m := n.buildOwnerTable()
+		ownerTables, marks = append(ownerTables, b), append(marks, m)
 	}
-	odd, consistent := Compare(books)
-	return Judge(books, odd, consistent, marks)
+	odd, consistent := Compare(ownerTables)
+	return Judge(ownerTables, odd, consistent, marks)
 }
 
 // singleOwner is the View in which one node owns everything.
@@ -228,24 +228,24 @@ func TestCountsMatchNaiveImplementation(t *testing.T) {
 	}
 }
 
-func TestBookSurvivesJSONRoundTrip(t *testing.T) {
-	b, _ := node{"a", []string{"h:1", "h:2", "h:3"}, byTarget(map[string]string{"h:1": "a", "h:3": "c"})}.buildBook()
+func TestOwnerTableSurvivesJSONRoundTrip(t *testing.T) {
+	b, _ := node{"a", []string{"h:1", "h:2", "h:3"}, byTarget(map[string]string{"h:1": "a", "h:3": "c"})}.buildOwnerTable()
 	text, err := json.Marshal(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got Book
+	var got OwnerTable
 	if err := json.Unmarshal(text, &got); err != nil {
 		t.Fatal(err)
 	}
 	got.Nodes = b.Nodes
-	if diff := cmp.Diff(b, got, cmp.AllowUnexported(Book{})); diff != "" {
+	if diff := cmp.Diff(b, got, cmp.AllowUnexported(OwnerTable{})); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func FuzzBook(f *testing.F) {
-	b, _ := node{"a", []string{"h:1", "h:2"}, singleOwner("b")}.buildBook()
+func FuzzOwnerTable(f *testing.F) {
+	b, _ := node{"a", []string{"h:1", "h:2"}, singleOwner("b")}.buildOwnerTable()
 	text, err := json.Marshal(b)
 	if err != nil {
 		f.Fatal(err)
@@ -255,30 +255,30 @@ func FuzzBook(f *testing.F) {
 	f.Add([]byte(`{"keys":"AAAAAAAAAAE=","owners":"AAI=","names":[""]}`))
 	f.Add([]byte(`{"names":[]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		var b Book
+		var b OwnerTable
 		if json.Unmarshal(text, &b) != nil {
 			return
 		}
 		b.Nodes = []string{"x"}
-		other := NewBook("y", true)
+		other := NewOwnerTable("y", true)
 		other.Add(7, "x")
-		books := []Book{b, other}
-		odd, consistent := Compare(books)
-		if j := Judge(books, odd, consistent, nil); j.Targets < len(b.keys) {
+		ownerTables := []OwnerTable{b, other}
+		odd, consistent := Compare(ownerTables)
+		if j := Judge(ownerTables, odd, consistent, nil); j.Targets < len(b.keys) {
 			t.Errorf("%d keys are %d targets", len(b.keys), j.Targets)
 		}
 	})
 }
 
-func TestNodesOfOneBookHaveTheSameValues(t *testing.T) {
-	books := []Book{{Nodes: []string{"a"}}, {Nodes: []string{"b", "c"}}}
+func TestNodesOfOneOwnerTableHaveTheSameValues(t *testing.T) {
+	ownerTables := []OwnerTable{{Nodes: []string{"a"}}, {Nodes: []string{"b", "c"}}}
 	var list []oddTarget
 	for n, value := range []string{"new", "old"} {
 		for _, id := range []string{"1", "2"} {
-			list = append(list, oddTarget{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &keyState{books: 1 << n}})
+			list = append(list, oddTarget{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &keyState{ownerTables: 1 << n}})
 		}
 	}
-	if _, values := findDifferingLabels(books, list); formatValues(values) != `"new" on node a, "old" on node b, "old" on node c` {
+	if _, values := findDifferingLabels(ownerTables, list); formatValues(values) != `"new" on node a, "old" on node b, "old" on node c` {
 		t.Errorf("the values are %s", formatValues(values))
 	}
 }

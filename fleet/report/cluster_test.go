@@ -74,7 +74,7 @@ func newTestCluster(t *testing.T, names ...string) *testCluster {
 		}
 		h.Reporter = New(Config{
 			Self: name, Cluster: "town", View: h.view, Registry: h.registry,
-			Describe: h.describe, ConfigHash: h.configHash, Targets: h.listTargets, Census: h.census, Discovered: h.discovered, Origins: h.origins,
+			Describe: h.describe, ConfigHash: h.configHash, Targets: h.listTargets, TargetSummary: h.targetSummary, Discovered: h.discovered, Origins: h.origins,
 			Scrapes: h.scrapes, Peers: h.clonePeers, Ask: h.send, Busy: func(time.Time) []string { return w.busy },
 		})
 		w.nodes[name] = h
@@ -100,14 +100,14 @@ func (tn *testNode) listTargets() []status.Target {
 	return slices.Clone(tn.targets)
 }
 
-func (tn *testNode) census() []status.Census {
+func (tn *testNode) targetSummary() []status.TargetSummary {
 	tn.mu.Lock()
 	defer tn.mu.Unlock()
-	c := status.Census{Component: component, Clustered: true, Count: len(tn.targets), Interval: interval, Changed: tn.changed}
+	c := status.TargetSummary{Component: component, Clustered: true, Count: len(tn.targets), Interval: interval, Changed: tn.changed}
 	for _, t := range tn.targets {
 		c.Clustered, c.Digest = t.Clustered, c.Digest.Add(t.Key)
 	}
-	return []status.Census{c}
+	return []status.TargetSummary{c}
 }
 
 func (tn *testNode) clonePeers() []Peer {

@@ -24,22 +24,22 @@ const (
 	maxOddKeys = 50_000
 )
 
-// buildLatestBook returns the Book of a component's current targets. With a partner, it has only the
+// buildLatestOwnerTable returns the OwnerTable of a component's current targets. With a partner, it has only the
 // targets of that pair.
-func (l *localTargets) buildLatestBook(component, partner string) coverage.Book {
-	return l.buildBook(l.restrictToPair(l.loadLatestSet(component), partner))
+func (l *localTargets) buildLatestOwnerTable(component, partner string) coverage.OwnerTable {
+	return l.buildOwnerTable(l.restrictToPair(l.loadLatestSet(component), partner))
 }
 
-// buildBook returns the keys of s with their owners in this node's View. Each owner is looked up at
+// buildOwnerTable returns the keys of s with their owners in this node's View. Each owner is looked up at
 // the target's next slot. A nil set is empty.
-func (l *localTargets) buildBook(s *targetSet) coverage.Book {
+func (l *localTargets) buildOwnerTable(s *targetSet) coverage.OwnerTable {
 	if s == nil {
-		return coverage.NewBook(l.cfg.Self, false)
+		return coverage.NewOwnerTable(l.cfg.Self, false)
 	}
 
 	view := l.cfg.View.Load()
 	now := l.cfg.Now()
-	b := coverage.NewBook(l.cfg.Self, s.clustered)
+	b := coverage.NewOwnerTable(l.cfg.Self, s.clustered)
 	for i := range s.targets {
 		t := &s.targets[i]
 		m, _ := t.Owner(view, nextSlot(t, now))
@@ -88,7 +88,7 @@ func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// A targetComparer compares the targets of nodes whose digests differ, by requesting their Books
+// A targetComparer compares the targets of nodes whose digests differ, by requesting their OwnerTables
 // and Marks.
 type targetComparer struct {
 	cfg    *Config
@@ -96,20 +96,20 @@ type targetComparer struct {
 	local  *localTargets
 }
 
-// compareTargets fetches a Book from each group of agreeing nodes and computes the coverage. It
-// returns false if it gets fewer than two Books.
+// compareTargets fetches an OwnerTable from each group of agreeing nodes and computes the coverage. It
+// returns false if it gets fewer than two OwnerTables.
 func (t *targetComparer) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	books := t.fetchBooks(ctx, c)
-	if len(books) < 2 {
+	ownerTables := t.fetchOwnerTables(ctx, c)
+	if len(ownerTables) < 2 {
 		return comparison{}, false
 	}
 
-	odd, consistent := coverage.Compare(books)
-	marks, isOutdated := t.fetchMarks(ctx, c.component, books, odd)
-	return comparison{coverage.Judge(books, odd, consistent, marks), isOutdated}, true
+	odd, consistent := coverage.Compare(ownerTables)
+	marks, isOutdated := t.fetchMarks(ctx, c.component, ownerTables, odd)
+	return comparison{coverage.Judge(ownerTables, odd, consistent, marks), isOutdated}, true
 }
 
 // A comparison is the result of compareTargets.
@@ -118,51 +118,51 @@ type comparison struct {
 	isOutdated bool // a node has replaced its targets between the requests for keys and labels
 }
 
-// A bookKey identifies a group of nodes with the same targets and the same View.
-type bookKey struct {
+// An ownerTableKey identifies a group of nodes with the same targets and the same View.
+type ownerTableKey struct {
 	hash, view string
 	clustered  bool
 }
 
-// fetchBooks returns a Book for each bookKey. It omits Books whose request fails.
-func (t *targetComparer) fetchBooks(ctx context.Context, c *componentDigests) []coverage.Book {
-	var order []bookKey
-	nodes := map[bookKey][]string{}
+// fetchOwnerTables returns an OwnerTable for each ownerTableKey. It omits OwnerTables whose request fails.
+func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDigests) []coverage.OwnerTable {
+	var order []ownerTableKey
+	nodes := map[ownerTableKey][]string{}
 	for _, n := range c.nodes {
-		o := bookKey{n.Hash, n.view, n.Clustered}
+		o := ownerTableKey{n.Hash, n.view, n.Clustered}
 		if nodes[o] == nil {
 			order = append(order, o)
 		}
 		nodes[o] = append(nodes[o], n.node)
 	}
-	order = order[:min(len(order), coverage.MaxBooks)]
+	order = order[:min(len(order), coverage.MaxOwnerTables)]
 
-	books := make([]coverage.Book, len(order))
+	ownerTables := make([]coverage.OwnerTable, len(order))
 	errs := make([]error, len(order))
 	var wg sync.WaitGroup
 	for i, o := range order {
 		wg.Go(func() {
 			switch {
 			case slices.Contains(nodes[o], t.cfg.Self):
-				books[i] = t.local.buildLatestBook(c.component, c.partner)
+				ownerTables[i] = t.local.buildLatestOwnerTable(c.component, c.partner)
 			case o.hash == "": // these nodes have no targets
-				books[i] = t.local.buildBook(nil)
+				ownerTables[i] = t.local.buildOwnerTable(nil)
 			default:
-				req := request{Want: wantBook, Component: c.component}
+				req := request{Want: wantOwnerTable, Component: c.component}
 				if c.partner != "" {
 					req.Partner = t.cfg.Self
 				}
-				books[i], errs[i] = sendRequest[coverage.Book](ctx, t.poller, t.chooseSource(nodes[o]), req)
+				ownerTables[i], errs[i] = sendRequest[coverage.OwnerTable](ctx, t.poller, t.chooseSource(nodes[o]), req)
 			}
-			books[i].Nodes = nodes[o]
+			ownerTables[i].Nodes = nodes[o]
 		})
 	}
 	wg.Wait()
 
-	var fetched []coverage.Book
-	for i := range books {
+	var fetched []coverage.OwnerTable
+	for i := range ownerTables {
 		if errs[i] == nil {
-			fetched = append(fetched, books[i])
+			fetched = append(fetched, ownerTables[i])
 		}
 	}
 	return fetched
@@ -174,17 +174,17 @@ func (t *targetComparer) chooseSource(group []string) Peer {
 	return Peer{Name: group[uint64(owner.StringKey(t.cfg.Self))%uint64(len(group))]}
 }
 
-// fetchMarks returns the Marks of the odd keys of each Book. isOutdated is true if a node no longer
+// fetchMarks returns the Marks of the odd keys of each OwnerTable. isOutdated is true if a node no longer
 // has most of these keys.
 func (t *targetComparer) fetchMarks(
-	ctx context.Context, component string, books []coverage.Book, odd coverage.Odd,
+	ctx context.Context, component string, ownerTables []coverage.OwnerTable, odd coverage.Odd,
 ) (marks [][]coverage.Mark, isOutdated bool) {
-	marks = make([][]coverage.Mark, len(books))
-	outdated := make([]bool, len(books))
+	marks = make([][]coverage.Mark, len(ownerTables))
+	outdated := make([]bool, len(ownerTables))
 	var wg sync.WaitGroup
-	for n := range books {
+	for n := range ownerTables {
 		var keys []owner.Key
-		for _, key := range books[n].Keys() {
+		for _, key := range ownerTables[n].Keys() {
 			if odd[key] != nil && len(keys) < maxOddKeys {
 				keys = append(keys, key)
 			}
@@ -195,11 +195,11 @@ func (t *targetComparer) fetchMarks(
 
 		wg.Go(func() {
 			var err error // without marks, the keys are still counted
-			if slices.Contains(books[n].Nodes, t.cfg.Self) {
+			if slices.Contains(ownerTables[n].Nodes, t.cfg.Self) {
 				marks[n] = t.local.listMarks(component, keys)
 			} else {
 				req := request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
-				marks[n], err = sendRequest[[]coverage.Mark](ctx, t.poller, t.chooseSource(books[n].Nodes), req)
+				marks[n], err = sendRequest[[]coverage.Mark](ctx, t.poller, t.chooseSource(ownerTables[n].Nodes), req)
 			}
 			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
 		})

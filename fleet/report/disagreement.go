@@ -32,7 +32,7 @@ func (t *coverageTracker) dropVanished(digests map[string]*componentDigests) {
 type disagreement struct {
 	since       time.Time
 	gracePeriod time.Duration // how long a difference may last without being reported
-	compared    time.Time     // when Books were last compared; zero: never
+	compared    time.Time     // when OwnerTables were last compared; zero: never
 	cost        time.Duration // duration of that comparison
 	signature   string        // identifies the inputs of that comparison
 	discarded   int           // outdated comparisons in a row
@@ -127,7 +127,7 @@ const maxDiscarded = 3
 // Targets that change constantly must not keep nodes busy.
 const compareBackoffFactor = 10
 
-// isComparisonDue reports whether Books may be compared now.
+// isComparisonDue reports whether OwnerTables may be compared now.
 func (d *disagreement) isComparisonDue(now time.Time) bool {
 	hasLasted := now.Sub(d.since) >= d.gracePeriod/2
 	isBackingOff := !d.compared.IsZero() && now.Sub(d.compared) < compareBackoffFactor*d.cost

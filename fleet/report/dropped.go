@@ -114,7 +114,7 @@ func (r *Reporter) findHostOwner(target telemetry.Labels) (owner.Member, bool) {
 	if host == "" || !view.SharesDiscovery(now) {
 		return owner.Member{}, false
 	}
-	return view.OwnerOf(owner.HostSpot(host), now)
+	return view.OwnerOf(owner.HostLocator(host), now)
 }
 
 // findDropped returns the dropped targets of the hosts that this node owns.

@@ -182,7 +182,7 @@ func (e *outageExchange) fetchOutages(ctx context.Context, peers []Peer) pollRes
 // peers may have ended since the last poll. Otherwise it returns nil.
 func (e *outageExchange) scheduleRecheck(view owner.View) <-chan time.Time {
 	now := e.cfg.Now()
-	moves := view.Dates(now.Add(recheckOutagesAfter), now.Add(outagePollInterval))
+	moves := view.EffectiveTimes(now.Add(recheckOutagesAfter), now.Add(outagePollInterval))
 	if len(moves) == 0 || !e.outages.hasForeignOutages() {
 		return nil
 	}

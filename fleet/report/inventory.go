@@ -111,8 +111,8 @@ func (s *targetSet) digest() Digest {
 	}
 }
 
-// censusDigest converts a census to a Digest.
-func censusDigest(c status.Census) Digest {
+// targetSummaryDigest converts a summary to a Digest.
+func targetSummaryDigest(c status.TargetSummary) Digest {
 	return Digest{
 		Component: c.Component,
 		Count:     c.Count,

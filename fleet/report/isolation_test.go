@@ -18,7 +18,7 @@ func TestIsolatedNodeDoesNotBlameItsPeers(t *testing.T) {
 				isDead := strings.Contains(dead, name)
 				peers = append(peers, Peer{Name: name, Self: name == "a", From: at(-60), Down: isDead, Gone: isDead, DownAt: at(i / 4 * 10)})
 			}
-			line.update("a", peers, owner.View{}, at(10*i), func() []owner.Spot { return nil })
+			line.update("a", peers, owner.View{}, at(10*i), func() []owner.Locator { return nil })
 		}
 		var got []string
 		for _, e := range line.listEvents()[3:] {

@@ -43,7 +43,7 @@ func (c *loadCollector) sumOwnedCosts() (series int, samples float64) {
 	view := c.cfg.View.Load()
 	now := c.cfg.Now()
 	for _, cost := range c.cfg.Costs() {
-		m, _ := view.OwnerOf(cost.Spot(), now)
+		m, _ := view.OwnerOf(cost.Locator(), now)
 		isOwned := m.Name == c.cfg.Self && !m.Peer
 		if cost.Shared && !isOwned {
 			continue

@@ -38,7 +38,7 @@ func (t *timeline) recordLoans(view owner.View, now time.Time) {
 // listBalanceEvents returns an event for each node that gave up targets for load balancing in the
 // period (from, to]. It skips times at which a node also joined or left, because that event already
 // explains the moves.
-func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys func() []owner.Spot) (events []Event) {
+func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys func() []owner.Locator) (events []Event) {
 	var dates []time.Time
 	for _, l := range view.Loans() {
 		dates = append(dates, l.From, l.Until)
@@ -71,11 +71,11 @@ func hasMemberChange(view owner.View, date time.Time) bool {
 }
 
 // countGiven counts the targets that move at date, by previous and new owner.
-func countGiven(view owner.View, date time.Time, spots []owner.Spot) map[string]map[string]int {
+func countGiven(view owner.View, date time.Time, locators []owner.Locator) map[string]map[string]int {
 	given := map[string]map[string]int{}
-	for _, spot := range spots {
-		a, _ := view.OwnerOf(spot, date.Add(-time.Millisecond))
-		b, _ := view.OwnerOf(spot, date)
+	for _, locator := range locators {
+		a, _ := view.OwnerOf(locator, date.Add(-time.Millisecond))
+		b, _ := view.OwnerOf(locator, date)
 		if a.Name == b.Name {
 			continue
 		}
@@ -112,8 +112,8 @@ func newBalanceEvent(node string, given map[string]int, date time.Time, busy []s
 
 // explainLoan describes the loan that determined the owner of a target, or returns "". p.Since and
 // p.Previous must be set from findLastMove.
-func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time) string {
-	a, _ := h.view.Assign(spot, now)
+func (h *ownerHistory) explainLoan(locator owner.Locator, p *Placement, now time.Time) string {
+	a, _ := h.view.Assign(locator, now)
 	lent := a.LentSince
 	i := slices.IndexFunc(h.events, func(e Event) bool {
 		return e.Busy != "" && e.Node == p.Previous && e.Date.Equal(p.Since)

@@ -45,26 +45,26 @@ func (l *localTargets) buildInventory() inventory {
 	return newInventory(l.cfg.Targets())
 }
 
-// latestSetTTL is how long the targets are cached for Books and Marks, which all nodes may request
+// latestSetTTL is how long the targets are cached for OwnerTables and Marks, which all nodes may request
 // at the same time.
 const latestSetTTL = 50 * time.Millisecond
 
 // loadLatestSet returns the current targets of a component. The regular inventory can be a second
-// old, which is too stale to explain a difference in the latest census.
+// old, which is too stale to explain a difference in the latest summary.
 func (l *localTargets) loadLatestSet(component string) *targetSet {
 	return l.latestInventory.get(l.cfg.Now(), latestSetTTL, l.buildInventory).findSet(component)
 }
 
 // listDigests returns the digests of the components that have targets.
 func (l *localTargets) listDigests() []Digest {
-	if l.cfg.Census == nil {
+	if l.cfg.TargetSummary == nil {
 		return l.markPartial(l.loadSummary().digests())
 	}
 
 	var digests []Digest
-	for _, c := range l.cfg.Census() {
+	for _, c := range l.cfg.TargetSummary() {
 		if c.Count > 0 {
-			digests = append(digests, censusDigest(c))
+			digests = append(digests, targetSummaryDigest(c))
 		}
 	}
 	return l.markPartial(digests)

@@ -14,7 +14,7 @@ const maxCountedAge = time.Minute
 // A moveCounter counts the targets that events move to or from their nodes.
 type moveCounter struct {
 	before, after owner.View // the Views without and with the events
-	spots         []owner.Spot
+	locators      []owner.Locator
 }
 
 // countMoved sets Moved in the events, except for joins before oldest.
@@ -42,9 +42,9 @@ func (c moveCounter) countMoved(events []*Event, oldest time.Time) {
 
 // countBetweenViews counts the moves of an event without an effective time.
 func (c moveCounter) countBetweenViews(e *Event) {
-	for _, spot := range c.spots {
-		from, _ := c.before.OwnerOf(spot, e.At)
-		to, _ := c.after.OwnerOf(spot, e.At)
+	for _, locator := range c.locators {
+		from, _ := c.before.OwnerOf(locator, e.At)
+		to, _ := c.after.OwnerOf(locator, e.At)
 		e.addMove(from.Name, to.Name)
 	}
 }
@@ -57,13 +57,13 @@ func (c moveCounter) countAtDates(events []*Event) {
 	}
 
 	slices.SortFunc(events, func(a, b *Event) int { return a.Date.Compare(b.Date) })
-	datesOf := c.after.DatesBySpot(events[0].Date.Add(-1), events[len(events)-1].Date)
+	datesOf := c.after.EffectiveTimesByLocator(events[0].Date.Add(-1), events[len(events)-1].Date)
 
-	for _, spot := range c.spots {
-		for _, date := range datesOf(spot) {
+	for _, locator := range c.locators {
+		for _, date := range datesOf(locator) {
 			for _, e := range byDate[date.UnixNano()] {
-				from, _ := c.after.OwnerOf(spot, date.Add(-1))
-				to, _ := c.after.OwnerOf(spot, date)
+				from, _ := c.after.OwnerOf(locator, date.Add(-1))
+				to, _ := c.after.OwnerOf(locator, date)
 				e.addMove(from.Name, to.Name)
 			}
 		}

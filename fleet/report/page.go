@@ -250,7 +250,7 @@ func (t *targetTable) inferKnownBy(target *status.Target, part *nodeResponse[pag
 		return all
 	}
 
-	successor, ok := t.view.HeirOf(target.Spot(), t.at)
+	successor, ok := t.view.SuccessorOf(target.Locator(), t.at)
 	if !ok || successor.Name == part.node {
 		return []string{part.node}
 	}

@@ -38,8 +38,8 @@ type pairIndex struct {
 
 // findPartner returns the other node in the pair of t, or "" if this node is not in it.
 func findPartner(t *status.Target, view owner.View, self string, now time.Time) (partner string, isOwner bool) {
-	first, _ := view.OwnerOf(t.Spot(), now)
-	second, _ := view.HeirOf(t.Spot(), now)
+	first, _ := view.OwnerOf(t.Locator(), now)
+	second, _ := view.SuccessorOf(t.Locator(), now)
 
 	switch self {
 	case first.Name:

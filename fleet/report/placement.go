@@ -38,7 +38,7 @@ func (t *targetTable) buildPlacement(r *targetRow) Placement {
 	}
 
 	if r.Clustered {
-		p.Since, p.Previous = t.history.findLastMove(r.Spot(), p.Owner, t.at)
+		p.Since, p.Previous = t.history.findLastMove(r.Locator(), p.Owner, t.at)
 	}
 
 	location := r.Place.Location()
@@ -60,7 +60,7 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	}
 
 	size := t.view.Size(t.at)
-	a, ok := t.view.Assign(r.Spot(), p.Next)
+	a, ok := t.view.Assign(r.Locator(), p.Next)
 	switch {
 	case !ok && t.view.Quorum().Size > 1:
 		return fmt.Sprintf("fewer than %d nodes serve, so none scrapes", t.view.Quorum().Size)
@@ -79,7 +79,7 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	inZone := countInZone(t.view, a.Token.Zone, p.Next)
 	why := cmp.Or(
 		t.history.explainMove(p.Since, p.Previous, p.Owner, t.at),
-		t.history.explainLoan(r.Spot(), p, t.at),
+		t.history.explainLoan(r.Locator(), p, t.at),
 		describeRing(p, size, inZone),
 	)
 
@@ -145,7 +145,7 @@ type ownerHistory struct {
 // newOwnerHistory returns a snapshot of t.
 func newOwnerHistory(t *timeline) ownerHistory {
 	h := ownerHistory{view: t.historyView(), events: t.listEvents()}
-	h.changeTimes = h.view.Dates(time.Time{}, time.Now().Add(maxLookahead))
+	h.changeTimes = h.view.EffectiveTimes(time.Time{}, time.Now().Add(maxLookahead))
 	return h
 }
 
@@ -154,17 +154,17 @@ const maxLookahead = 24 * time.Hour
 
 // findLastMove returns when current became the owner of a target, and the previous owner. previous
 // is "" if there was none or it is not recorded.
-func (h *ownerHistory) findLastMove(spot owner.Spot, current string, now time.Time) (since time.Time, previous string) {
+func (h *ownerHistory) findLastMove(locator owner.Locator, current string, now time.Time) (since time.Time, previous string) {
 	for _, date := range slices.Backward(h.changeTimes) {
 		if date.After(now) {
 			continue
 		}
-		if m, ok := h.view.OwnerOf(spot, date); !ok || m.Name != current {
+		if m, ok := h.view.OwnerOf(locator, date); !ok || m.Name != current {
 			return since, previous // the View was different at that time
 		}
 
 		since = date
-		if m, ok := h.view.OwnerOf(spot, date.Add(-time.Millisecond)); ok && m.Name != current {
+		if m, ok := h.view.OwnerOf(locator, date.Add(-time.Millisecond)); ok && m.Name != current {
 			return since, m.Name
 		}
 	}

@@ -22,8 +22,8 @@ func quorumOf(view owner.View, now time.Time) Quorum {
 
 	if since, below := view.Below(now); below && !since.IsZero() {
 		q.Since = since
-		if required.Patience > 0 {
-			q.Deadline = since.Add(required.Patience)
+		if required.Timeout > 0 {
+			q.Deadline = since.Add(required.Timeout)
 		}
 	}
 	return q

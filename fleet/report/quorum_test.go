@@ -20,7 +20,7 @@ func TestQuorumReportsItsDeadline(t *testing.T) {
 		}
 	}
 	f(owner.Quorum{}, 5, Quorum{Serving: 1, Admits: true})
-	two := owner.Quorum{Size: 2, Patience: 30 * time.Second}
+	two := owner.Quorum{Size: 2, Timeout: 30 * time.Second}
 	f(two, 5, Quorum{Needed: 2, Serving: 1, Since: at(0), Deadline: at(30)})
 	f(two, 15, Quorum{Needed: 2, Serving: 2, Admits: true})
 	f(two, 25, Quorum{Needed: 2, Serving: 1, Since: at(20), Deadline: at(50)})

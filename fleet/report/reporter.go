@@ -38,16 +38,16 @@ type Config struct {
 	// is nil, it is derived from Targets.
 	Summaries iter.Seq[status.Target]
 
-	Census     func() []status.Census // of the components that have targets; nil: derived from Targets
-	Costs      func() []status.Cost   // of the targets that this node has scraped
-	Scrapes    func(component string, key owner.Key) []status.Scrape
-	Discovered func(component string, key owner.Key) (telemetry.Labels, bool)
-	Origins    func(component string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
-	Explain    func(wanted func(before, after telemetry.Labels) bool) []status.Relabelling
-	Queues     func() []status.Endpoint // as in Describe, but cheaper
-	Histories  func() []History         // of all endpoints
-	Sources    func() []status.Source   // of logs
-	Losses     func() []status.Loss     // of logs
+	TargetSummary func() []status.TargetSummary // of the components that have targets; nil: derived from Targets
+	Costs         func() []status.Cost          // of the targets that this node has scraped
+	Scrapes       func(component string, key owner.Key) []status.Scrape
+	Discovered    func(component string, key owner.Key) (telemetry.Labels, bool)
+	Origins       func(component string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
+	Explain       func(wanted func(before, after telemetry.Labels) bool) []status.Relabelling
+	Queues        func() []status.Endpoint // as in Describe, but cheaper
+	Histories     func() []History         // of all endpoints
+	Sources       func() []status.Source   // of logs
+	Losses        func() []status.Loss     // of logs
 
 	Balances     func(accounting.Query) []accounting.Balance
 	AddVolume    func(b *volume.Builder, component string) // of that component, or of all

@@ -126,7 +126,7 @@ func (r *Reporter) sampleLosses() {
 func (r *Reporter) updateTimeline(view owner.View) (nextChange time.Time) {
 	peers := r.poller.listPeers()
 	now := r.cfg.Now()
-	r.timeline.update(r.cfg.Self, peers, view, now, func() []owner.Spot { return r.local.locateShared(view, now) })
+	r.timeline.update(r.cfg.Self, peers, view, now, func() []owner.Locator { return r.local.locateShared(view, now) })
 
 	isEarlier := func(t time.Time) bool { return nextChange.IsZero() || t.Before(nextChange) }
 	for i := range peers {
@@ -136,7 +136,7 @@ func (r *Reporter) updateTimeline(view owner.View) (nextChange time.Time) {
 			}
 		}
 	}
-	if next := view.Dates(now, now.Add(time.Minute)); len(next) > 0 && isEarlier(next[0]) {
+	if next := view.EffectiveTimes(now, now.Add(time.Minute)); len(next) > 0 && isEarlier(next[0]) {
 		nextChange = next[0]
 	}
 	return nextChange

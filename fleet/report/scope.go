@@ -136,7 +136,7 @@ func ignoreViews(briefs []nodeResponse[brief]) {
 // hasChangeNearby reports whether a planned change takes effect within settleTime of now. Briefs from
 // before and after it have different Views.
 func hasChangeNearby(view owner.View, now time.Time) bool {
-	return len(view.Dates(now.Add(-settleTime), now.Add(settleTime))) > 0
+	return len(view.EffectiveTimes(now.Add(-settleTime), now.Add(settleTime))) > 0
 }
 
 // hasDifference reports whether nodes differ in their configuration, shared targets or View.

@@ -35,7 +35,7 @@ func (c steadyCluster) restart(name string, history []byte) {
 	}
 
 	n.Reporter = New(cfg)
-	n.timeline.update(name, nil, n.view.Load(), time.Now(), func() []owner.Spot { return nil })
+	n.timeline.update(name, nil, n.view.Load(), time.Now(), func() []owner.Locator { return nil })
 }
 
 func (c steadyCluster) readFor(d time.Duration) {

@@ -92,11 +92,11 @@ func (l *localTargets) listShared() iter.Seq[*status.Target] {
 	}
 }
 
-// locateShared returns the spots of the shared targets, each with the key that now determines its
+// locateShared returns the locators of the shared targets, each with the key that now determines its
 // owner.
-func (l *localTargets) locateShared(view owner.View, now time.Time) (spots []owner.Spot) {
+func (l *localTargets) locateShared(view owner.View, now time.Time) (locators []owner.Locator) {
 	for t := range l.listShared() {
-		spots = append(spots, owner.Spot{Key: view.Locate(t.Spot(), now), Place: t.Place})
+		locators = append(locators, owner.Locator{Key: view.Locate(t.Locator(), now), Place: t.Place})
 	}
-	return spots
+	return locators
 }

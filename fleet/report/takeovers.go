@@ -89,12 +89,12 @@ func isStillServing(p Peer, peers []Peer) bool {
 
 // reviewTakeovers removes the slots of refuted takeovers from the skipped scrapes.
 func (r *Reporter) reviewTakeovers(t *takeoverTracker) {
-	if r.cfg.Census == nil || r.cfg.Peers == nil {
+	if r.cfg.TargetSummary == nil || r.cfg.Peers == nil {
 		return
 	}
 
 	var counter int64
-	for _, c := range r.cfg.Census() {
+	for _, c := range r.cfg.TargetSummary() {
 		counter += c.SlotsMissed
 	}
 

@@ -14,7 +14,9 @@ func TestScrapesOfAPeerThatWasCutOffAreNotSkipped(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b")
 			a := w.nodes["a"]
-			a.cfg.Census = func() []status.Census { return []status.Census{{SlotsMissed: a.describe().Load.SlotsMissed}} }
+			a.cfg.TargetSummary = func() []status.TargetSummary {
+				return []status.TargetSummary{{SlotsMissed: a.describe().Load.SlotsMissed}}
+			}
 			defer w.run()()
 
 			step := func(change func(*Peer), missed int64) {

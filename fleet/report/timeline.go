@@ -108,7 +108,7 @@ func (t *timeline) historyView() owner.View {
 
 // update compares the peers and the View with the previous call, and records the changes as events.
 // keys returns the targets whose moves are counted.
-func (t *timeline) update(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Spot) {
+func (t *timeline) update(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Locator) {
 	t.mu.Lock()
 	previousPeers := t.peers
 	previousView := t.view
@@ -146,7 +146,7 @@ func (t *timeline) update(self string, peers []Peer, view owner.View, now time.T
 	}
 
 	if !last.IsZero() {
-		m := moveCounter{before: previousView, after: view, spots: keys()}
+		m := moveCounter{before: previousView, after: view, locators: keys()}
 		m.countMoved(changes, last.Add(-maxCountedAge))
 	}
 	for _, e := range changes {

@@ -51,7 +51,7 @@ func formatPeerEvents(steps ...Peer) string {
 
 func TestDeathJustAfterAJoinCountsTheMovedTargets(t *testing.T) {
 	var events timeline
-	keys := func() []owner.Spot { return make([]owner.Spot, 3) }
+	keys := func() []owner.Locator { return make([]owner.Locator, 3) }
 	events.update("a", nil, owner.View{}, at(0), keys)
 	events.update("a", []Peer{{Name: "b", From: at(2)}}, owner.View{}.With(owner.Member{Name: "b", From: at(2)}), at(2), keys)
 	events.update("a", []Peer{{Name: "b", From: at(2), Down: true, DownAt: at(1)}}, owner.View{}, at(3), keys)
@@ -256,22 +256,22 @@ func TestEventsOfOneBatchCountTheirOwnTargets(t *testing.T) {
 	}
 	view := owner.NewView(members...)
 
-	spots := make([]owner.Spot, 1000)
-	for i := range spots {
-		spots[i].Key = owner.StringKey(fmt.Sprint(i))
+	locators := make([]owner.Locator, 1000)
+	for i := range locators {
+		locators[i].Key = owner.StringKey(fmt.Sprint(i))
 	}
 
 	var events timeline
 	events.update("a", nil, owner.View{}, at(0), nil)
-	events.update("a", peers, view, at(1), func() []owner.Spot { return spots })
+	events.update("a", peers, view, at(1), func() []owner.Locator { return locators })
 	if got := len(events.listEvents()); got != 60 {
 		t.Fatalf("%d events, want 50 joins and 10 announcements", got)
 	}
 
 	for _, e := range events.listEvents() {
 		want := 0
-		for _, spot := range spots {
-			if m, _ := view.OwnerOf(spot, e.Date.Add(-1)); m.Name == e.Node {
+		for _, locator := range locators {
+			if m, _ := view.OwnerOf(locator, e.Date.Add(-1)); m.Name == e.Node {
 				want++
 			}
 		}

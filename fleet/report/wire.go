@@ -28,7 +28,7 @@ import (
 //	{"want":"past","component":…}   targetHistory
 //	{"want":"events"}               []Event
 //	{"want":"brief"}                brief
-//	{"want":"book","component":…}   coverage.Book
+//	{"want":"book","component":…}   coverage.OwnerTable
 //	{"want":"marks","component":…}  []coverage.Mark
 //	{"want":"history"}              []History
 //	{"want":"outages"}              []Outage
@@ -59,7 +59,7 @@ type request struct {
 	Logs      *LogQuery `json:"logs,omitempty"`
 	Handover  bool      `json:"handover,omitempty"` // with outages: see listHandover
 
-	Partner string        `json:"partner,omitempty"` // with pair and book: see pairs.go
+	Partner string        `json:"partner,omitempty"` // with pair and table: see pairs.go
 	Dropped *DroppedQuery `json:"dropped,omitempty"`
 
 	Balance accounting.Query   `json:"balance,omitzero"`
@@ -79,15 +79,15 @@ type request struct {
 
 // Values of request.Want.
 const (
-	wantNode   = "node"
-	wantServed = "served"
-	wantPart   = "part"
-	wantList   = "list"
-	wantPast   = "past"
-	wantEvents = "events"
-	wantBrief  = "brief"
-	wantBook   = "book"
-	wantMarks  = "marks"
+	wantNode       = "node"
+	wantServed     = "served"
+	wantPart       = "part"
+	wantList       = "list"
+	wantPast       = "past"
+	wantEvents     = "events"
+	wantBrief      = "brief"
+	wantOwnerTable = "book"
+	wantMarks      = "marks"
 
 	wantHistory = "history"
 	wantOutages = "outages"
@@ -246,8 +246,8 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		return r.followHere(ctx, req.Why), nil
 	case wantBrief:
 		return r.briefs.buildBrief(), nil
-	case wantBook:
-		return r.local.buildLatestBook(req.Component, req.Partner), nil
+	case wantOwnerTable:
+		return r.local.buildLatestOwnerTable(req.Component, req.Partner), nil
 	case wantPair:
 		return r.local.describePair(req.Partner), nil
 	case wantDropped:

@@ -16,7 +16,7 @@ import (
 
 // Any request produces valid JSON or an error.
 func FuzzQuery(f *testing.F) {
-	for _, want := range []string{wantNode, wantServed, wantList, wantPast, wantEvents, wantBrief, wantBook, wantMarks, wantHistory, "x"} {
+	for _, want := range []string{wantNode, wantServed, wantList, wantPast, wantEvents, wantBrief, wantOwnerTable, wantMarks, wantHistory, "x"} {
 		text, err := json.Marshal(request{Want: want, Component: component, Key: 1, Keys: []byte("12345678")})
 		if err != nil {
 			f.Fatal(err)

@@ -60,7 +60,7 @@ func (d *Division) simulateBalancing(view owner.View, nodes []Node, targets []Ta
 	for i, t := range targets {
 		samples := cmp.Or(t.Samples, 1)
 		load := balance.Load{samples, samples / t.Interval.Seconds()}
-		costs[i] = balance.Cost{Key: t.spot().Key, Place: t.Place, Load: load}
+		costs[i] = balance.Cost{Key: t.locator().Key, Place: t.Place, Load: load}
 	}
 
 	o := balance.Settle(view, start, costs, capacities)

@@ -32,7 +32,9 @@ type Target struct {
 	Place    owner.Place
 }
 
-func (t *Target) spot() owner.Spot { return owner.Spot{Key: cmp.Or(t.Fetch, t.Key), Place: t.Place} }
+func (t *Target) locator() owner.Locator {
+	return owner.Locator{Key: cmp.Or(t.Fetch, t.Key), Place: t.Place}
+}
 
 // An Action is the type of an Event.
 type Action string
@@ -235,7 +237,7 @@ func (c *Config) newStableView(nodes []Node) owner.View {
 func listOwners(view owner.View, targets []Target) []string {
 	owners := make([]string, len(targets))
 	for i, t := range targets {
-		m, _ := view.OwnerOf(t.spot(), start)
+		m, _ := view.OwnerOf(t.locator(), start)
 		owners[i] = m.Name
 	}
 	return owners

@@ -43,7 +43,7 @@ func (sim *simulation) countSlots(steps []Step) {
 // it after a death is detected.
 func (sim *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
 	i := sim.findViewIndex(slot)
-	former, owned := sim.views[i].view.OwnerOf(t.spot(), slot)
+	former, owned := sim.views[i].view.OwnerOf(t.locator(), slot)
 	o := slotOutcome{cause: sim.findLastEvent(slot)}
 	if owned {
 		inc := sim.findIncarnation(former)
@@ -59,7 +59,7 @@ func (sim *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
 	next := slot.Add(t.Interval)
 	for i++; i < len(sim.views) && sim.views[i].at.Before(next); i++ {
 		e := sim.views[i]
-		successor, ok := e.view.OwnerOf(t.spot(), slot)
+		successor, ok := e.view.OwnerOf(t.locator(), slot)
 
 		inherits := ok && !isSameOwner(successor, former, owned)
 		hasTime := next.Sub(e.at) >= minGap

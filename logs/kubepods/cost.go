@@ -66,7 +66,7 @@ func (r *lineRate) perSecond(since, now time.Time) float64 {
 // A Cost is the load that a log puts on the node that reads it.
 type Cost struct {
 	Key    owner.Key
-	Fetch  owner.Key // as in owner.Spot
+	Fetch  owner.Key // as in owner.Locator
 	Place  owner.Place
 	Memory float64 // bytes
 	CPU    float64 // seconds per second
@@ -89,10 +89,10 @@ func (s *Source) Costs() []Cost {
 	for id, x := range s.sharedLogs {
 		if x.stop != nil && s.table.Owns(id) {
 			c := x.log.estimateCost(now)
-			spot := x.log.target.Load().spot()
-			c.Key = spot.Key
-			c.Fetch = spot.Fetch
-			c.Place = spot.Place
+			locator := x.log.target.Load().locator()
+			c.Key = locator.Key
+			c.Fetch = locator.Fetch
+			c.Place = locator.Place
 			costs = append(costs, c)
 		}
 	}

@@ -472,7 +472,7 @@ func TestPositionsSurviveBelowTheQuorum(t *testing.T) {
 		time.Sleep(time.Hour)
 	})
 	run("until the timeout", func(f *fleet) {
-		f.quorum.Patience = 10 * time.Second
+		f.quorum.Timeout = 10 * time.Second
 		f.leaveTogether(0)
 		f.writeFor(20 * time.Second)
 	})

@@ -107,7 +107,7 @@ func wrapTargets(targets []Target) *List {
 	for _, t := range targets {
 		if l.positions.Add(t.id) {
 			distinct = append(distinct, t)
-			keys := containerKeys{key: t.Key, fetch: t.spot().Fetch, host: t.host}
+			keys := containerKeys{key: t.Key, fetch: t.locator().Fetch, host: t.host}
 			l.entries = append(l.entries, listEntry{keys, t.id, t.Discovered})
 		}
 	}

@@ -92,7 +92,7 @@ func (s *Source) setTargets(set Settings) {
 
 	s.table.SetEach(time.Now().Round(0), s.list.Len(), func(i int) ownership.Entry {
 		e := &s.list.entries[i]
-		return ownership.Entry{ID: e.id, Spot: owner.Spot{Key: e.key, Fetch: e.fetch, Place: e.host}}
+		return ownership.Entry{ID: e.id, Locator: owner.Locator{Key: e.key, Fetch: e.fetch, Place: e.host}}
 	})
 }
 

@@ -27,9 +27,9 @@ type Target struct {
 	host       owner.Place
 }
 
-// spot returns the keys that place t on the ring. Its fetch key is that of the container.
-func (t *Target) spot() owner.Spot {
-	return owner.Spot{Key: t.Key, Fetch: owner.Key(logID(t.uid, t.name)), Place: t.host}
+// locator returns the keys that place t on the ring. Its fetch key is that of the container.
+func (t *Target) locator() owner.Locator {
+	return owner.Locator{Key: t.Key, Fetch: owner.Key(logID(t.uid, t.name)), Place: t.host}
 }
 
 // identityLabels has the labels that name a container. The first of each pair wins.

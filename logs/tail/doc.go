@@ -20,7 +20,7 @@
 //
 //	fileChecker, batchReader                     detect changes; read and commit lines
 //	contentTracker                               matches content with positions
-//	rotationSearch, startPolicy, circleMember    find rotated files and initial offsets
+//	rotationSearch, startPolicy, groupMember    find rotated files and initial offsets
 //	fileTable, fileOpener, batch                 open files and their lines
 //	logSet, targetSet, positionStore, inbox      logs, watches, positions and pending updates
 //

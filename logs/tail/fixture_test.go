@@ -78,16 +78,16 @@ func (s *recordingSink) Append(_ context.Context, list []logs.Entry) error {
 // A fixture is a Tailer that the test drives step by step, with a fake clock.
 type fixture struct {
 	*Tailer
-	t          *testing.T
-	dir        string
-	sink       *recordingSink
-	clock      time.Time
-	disk       *vfs.Mem
-	targets    []telemetry.Target
-	config     Settings
-	circle     *Circle
-	exclude    string          // __path_exclude__ of all targets, relative to dir
-	birthTimes map[inode]int64 // by the fake clock
+	t             *testing.T
+	dir           string
+	sink          *recordingSink
+	clock         time.Time
+	disk          *vfs.Mem
+	targets       []telemetry.Target
+	config        Settings
+	positionGroup *PositionGroup
+	exclude       string          // __path_exclude__ of all targets, relative to dir
+	birthTimes    map[inode]int64 // by the fake clock
 }
 
 // newFixture returns a fixture with an empty directory. The default target is app.log.
@@ -120,7 +120,7 @@ func (r *fixture) path(name string) string { return filepath.Join(r.dir, name) }
 func (r *fixture) restart() {
 	r.t.Helper()
 	if r.Tailer != nil {
-		r.circle.leave(r.member)
+		r.positionGroup.leave(r.member)
 		for _, files := range r.files.byInode {
 			for _, f := range files {
 				f.fd.Close()
@@ -135,7 +135,7 @@ func (r *fixture) restart() {
 		r.config.MinPoll, r.config.MaxPoll = 250*time.Millisecond, 250*time.Millisecond
 	}
 	r.must(r.config.Validate())
-	cfg := Config{Dir: "data", FS: r.disk, Log: slog.New(slog.DiscardHandler), Circle: r.circle, Flow: live.NewFlow()}
+	cfg := Config{Dir: "data", FS: r.disk, Log: slog.New(slog.DiscardHandler), PositionGroup: r.positionGroup, Flow: live.NewFlow()}
 	r.Tailer = newTailer(cfg, r.config, func() time.Time { return r.clock })
 	r.opener.findBirthTime = func(f *os.File) int64 {
 		info, _ := statFile(f)
@@ -146,7 +146,7 @@ func (r *fixture) restart() {
 	}
 	r.setWatcher(&filematch.Watcher{}) // no notifications: only the clock triggers checks
 	r.policy.started = r.clock
-	r.circle.join(r.member)
+	r.positionGroup.join(r.member)
 	r.SetTargets(r.targets)
 	r.SetSink(r.sink)
 }

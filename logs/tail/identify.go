@@ -45,7 +45,7 @@ type contentTracker struct {
 	batch    *batch
 	search   *rotationSearch
 	policy   *startPolicy
-	member   *circleMember
+	member   *groupMember
 
 	waiting map[*file]bool // open files that cannot be identified yet
 }

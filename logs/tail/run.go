@@ -68,12 +68,12 @@ func (t *Tailer) start() {
 	t.setWatcher(watcher)
 
 	t.policy.started = t.now()
-	t.cfg.Circle.join(t.member)
+	t.cfg.PositionGroup.join(t.member)
 }
 
 // stop saves the positions and closes all files.
 func (t *Tailer) stop() {
-	t.cfg.Circle.leave(t.member)
+	t.cfg.PositionGroup.leave(t.member)
 
 	t.filesMu.Lock()
 	defer t.filesMu.Unlock()

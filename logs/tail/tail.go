@@ -35,14 +35,14 @@ const (
 
 // Config has the settings that never change.
 type Config struct {
-	Dir      string                // for the positions
-	FS       vfs.FS                // that has Dir; nil: vfs.OS()
-	Log      *slog.Logger          // required
-	Registry prometheus.Registerer // nil: no metrics
-	Drain    time.Duration         // for the last Append after the context of Run is done
-	Circle   *Circle               // the other Tailers of the process; may be nil
-	Live     *live.Feed            // may be nil
-	Flow     *live.Flow            // may be nil
+	Dir           string                // for the positions
+	FS            vfs.FS                // that has Dir; nil: vfs.OS()
+	Log           *slog.Logger          // required
+	Registry      prometheus.Registerer // nil: no metrics
+	Drain         time.Duration         // for the last Append after the context of Run is done
+	PositionGroup *PositionGroup        // the other Tailers of the process; may be nil
+	Live          *live.Feed            // may be nil
+	Flow          *live.Flow            // may be nil
 }
 
 // Settings may change at any time.
@@ -107,7 +107,7 @@ type Tailer struct {
 	watcher   *filematch.Watcher // nil outside Run
 	forwarder *logsource.Forwarder
 	metrics   *metrics
-	member    *circleMember
+	member    *groupMember
 
 	// filesMu guards the parts below. It is held while files are polled or read, but not during Append.
 	filesMu  sync.Mutex
@@ -170,16 +170,16 @@ func newTailer(cfg Config, s Settings, now func() time.Time) *Tailer {
 	faults := cfg.Flow.Ledger().Conditions()
 	search := &rotationSearch{faults: faults, logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
 	t.policy = &startPolicy{faults: faults, logger: cfg.Log, settings: t.settings, store: t.store}
-	t.member = &circleMember{
-		circle:  cfg.Circle,
-		inbox:   t.inbox,
-		filesMu: &t.filesMu,
-		opener:  t.opener,
-		store:   t.store,
-		targets: t.targets,
-		logs:    t.logs,
-		files:   t.files,
-		policy:  t.policy,
+	t.member = &groupMember{
+		positionGroup: cfg.PositionGroup,
+		inbox:         t.inbox,
+		filesMu:       &t.filesMu,
+		opener:        t.opener,
+		store:         t.store,
+		targets:       t.targets,
+		logs:          t.logs,
+		files:         t.files,
+		policy:        t.policy,
 	}
 
 	tracker := &contentTracker{

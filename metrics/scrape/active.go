@@ -90,7 +90,7 @@ func (a *activeTargets) applyChanges(before, list *targetList, now time.Time) (u
 
 	for _, e := range removed {
 		t := a.byKey[e.key]
-		if t == nil && !e.isLocal && list.set.isNextOwner(e.spot(), e.interval, now) {
+		if t == nil && !e.isLocal && list.set.isNextOwner(e.locator(), e.interval, now) {
 			// The target was about to move here, so this node reports its removal.
 			t = &target{id: e.buildIdentity(before.set)}
 			a.byKey[e.key] = t

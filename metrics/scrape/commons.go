@@ -28,7 +28,7 @@ type Commons struct {
 	walks            chan *scrapecache.Walk
 	yielder          yielder
 	seed             maphash.Seed // of all walks
-	depot            *fetch.Depot
+	pagePool         *fetch.PagePool
 	defaultBodyLimit int64      // bytes; applies if no limit is configured
 	staleMu          sync.Mutex // held while the series of a target are marked stale; locked before a target's mu
 	deleted          deletedTargets
@@ -47,7 +47,7 @@ func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 		name:             name,
 		walks:            make(chan *scrapecache.Walk, runtime.GOMAXPROCS(0)),
 		seed:             maphash.MakeSeed(),
-		depot:            fetch.NewDepot(),
+		pagePool:         fetch.NewPagePool(),
 		defaultBodyLimit: defaultBodyLimit(),
 		pools:            map[*Pool]struct{}{},
 	}
@@ -105,7 +105,7 @@ func (c *Commons) addPool(p *Pool) {
 	defer c.mu.Unlock()
 	c.pools[p] = struct{}{}
 	if c.loop == nil {
-		c.loop = fetch.New(c.depot, chooseDialer(&p.set.cfg), c.commitSoon)
+		c.loop = fetch.New(c.pagePool, chooseDialer(&p.set.cfg), c.commitSoon)
 	}
 	p.scraper.loop = c.loop
 }

@@ -8,7 +8,7 @@
 //
 // A Pool coordinates four parts, which share its mutex:
 //
-//   - The inventory lists all discovered targets, whichever node scrapes them, with their census
+//   - The inventory lists all discovered targets, whichever node scrapes them, with their summary
 //     and their faults.
 //   - The activeTargets have the state of the targets that this node scrapes or has scraped recently.
 //   - The scraper fetches the pages and appends their samples.

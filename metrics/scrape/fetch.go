@@ -44,7 +44,7 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 	}
 
 	bounds := &fetch.Request{Size: j.size, Limit: s.cfg.Limits.MaxBody(), Memory: s.cfg.Memory}
-	pg, err := s.depot.ReadPage(ctx, resp.Body, resp.ContentLength, bounds)
+	pg, err := s.pagePool.ReadPage(ctx, resp.Body, resp.ContentLength, bounds)
 	pg.Encoding = fetch.EncodingOf(resp.Header.Get("Content-Encoding"))
 	pg.ContentType = resp.Header.Get("Content-Type")
 	return pg, err

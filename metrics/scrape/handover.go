@@ -85,7 +85,7 @@ func newHandovers(cfg handoverConfig, recheck func()) *handovers {
 func describeTarget(t *target) ownership.Item[noState] {
 	return ownership.Item[noState]{
 		Custody:  &t.custody,
-		Spot:     t.id.spot(),
+		Locator:  t.id.locator(),
 		Interval: t.id.Interval,
 		IsLocal:  t.id.localNode != "",
 	}
@@ -240,11 +240,11 @@ func (h *handovers) markRemovedStale() {
 
 // isNextOwner reports whether this node owns the next slot of a shared target and another node
 // owned the previous one. This node must then report the target's removal too.
-func (s *settings) isNextOwner(spot owner.Spot, interval time.Duration, now time.Time) bool {
+func (s *settings) isNextOwner(locator owner.Locator, interval time.Duration, now time.Time) bool {
 	view := s.cfg.View.Load()
-	next := owner.NextSlot(spot.Key, interval, now)
-	newOwner, hasOwner := view.OwnerOf(spot, next)
-	former, hadOwner := view.OwnerOf(spot, next.Add(-interval))
+	next := owner.NextSlot(locator.Key, interval, now)
+	newOwner, hasOwner := view.OwnerOf(locator, next)
+	former, hadOwner := view.OwnerOf(locator, next.Add(-interval))
 
 	ownsNext := hasOwner && isSelf(newOwner, s.cfg.Self)
 	hadOtherOwner := hadOwner && former.Name != s.cfg.Self

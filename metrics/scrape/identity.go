@@ -36,7 +36,7 @@ type identity struct {
 
 	key         owner.Key
 	foreign     owner.Key // the key on nodes of other software; zero: the same as key
-	fetch       owner.Key // as in owner.Spot
+	fetch       owner.Key // as in owner.Locator
 	place       owner.Place
 	localNode   string // this node's name if no other node can reach the target; otherwise empty
 	url         string
@@ -54,11 +54,11 @@ func (id *identity) findOwner(view owner.View, slot time.Time) (owner.Member, bo
 	if id.localNode != "" {
 		return owner.Member{Name: id.localNode}, true
 	}
-	return view.OwnerOf(id.spot(), slot)
+	return view.OwnerOf(id.locator(), slot)
 }
 
-func (id *identity) spot() owner.Spot {
-	return owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place}
+func (id *identity) locator() owner.Locator {
+	return owner.Locator{Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place}
 }
 
 func (id *identity) usesTLS() bool { return strings.HasPrefix(id.url, "https:") }

@@ -36,7 +36,7 @@ const (
 
 // update replaces the targets by the invalid ones of found, which has one summary each. It returns
 // their number, including duplicates.
-func (inv *invalidTargets) update(log *slog.Logger, found []telemetry.Target, summaries []*targetSummary) (failed int) {
+func (inv *invalidTargets) update(log *slog.Logger, found []telemetry.Target, summaries []*sharedIdentity) (failed int) {
 	next := invalidTargets{state: inv.state, since: inv.since}
 	for i, s := range summaries {
 		if s.err != nil {

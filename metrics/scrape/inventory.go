@@ -13,15 +13,15 @@ import (
 // whichever node scrapes them. It is guarded by the pool's mu.
 type inventory struct {
 	discovered []telemetry.Target
-	foreign    []owner.Key                     // keys of discovered on nodes of other software; empty: the same keys
-	summaries  targetlist.Memo[*targetSummary] // of discovered, under the current settings
-	invalid    invalidTargets                  // of discovered
+	foreign    []owner.Key                      // keys of discovered on nodes of other software; empty: the same keys
+	summaries  targetlist.Memo[*sharedIdentity] // of discovered, under the current settings
+	invalid    invalidTargets                   // of discovered
 
-	list     *targetList // the valid ones of discovered
-	spare    *targetList // becomes the next list
-	census   census      // of list
-	limitErr error       // fails all scrapes while target_limit is exceeded
-	counted  int         // targets in the metrics
+	list          *targetList   // the valid ones of discovered
+	spare         *targetList   // becomes the next list
+	targetSummary targetSummary // of list
+	limitErr      error         // fails all scrapes while target_limit is exceeded
+	counted       int           // targets in the metrics
 }
 
 func newInventory() inventory { return inventory{list: &targetList{}, spare: &targetList{}} }
@@ -33,12 +33,12 @@ func (inv *inventory) setDiscovered(found []telemetry.Target, foreign []owner.Ke
 }
 
 // resetSummaries makes the next rebuildList examine all targets, which new settings require.
-func (inv *inventory) resetSummaries() { inv.summaries = targetlist.Memo[*targetSummary]{} }
+func (inv *inventory) resetSummaries() { inv.summaries = targetlist.Memo[*sharedIdentity]{} }
 
 // rebuildList replaces the list by that of the discovered targets. It returns the previous list,
 // which the caller must pass to recycleList, and the number of invalid targets.
 func (inv *inventory) rebuildList(set *settings) (before *targetList, failed int) {
-	summaries := inv.summaries.Map(inv.discovered, func(found telemetry.Target) *targetSummary {
+	summaries := inv.summaries.Map(inv.discovered, func(found telemetry.Target) *sharedIdentity {
 		return newSummary(set, found)
 	})
 	failed = inv.invalid.update(set.log, inv.discovered, summaries)
@@ -52,12 +52,12 @@ func (inv *inventory) rebuildList(set *settings) (before *targetList, failed int
 // recycleList keeps the memory of a replaced list for the next one.
 func (inv *inventory) recycleList(replaced *targetList) { inv.spare = replaced.recycle() }
 
-// finishSync updates the target limit, the fault state, the census and the metrics after a sync
+// finishSync updates the target limit, the fault state, the summary and the metrics after a sync
 // that began at start and found failed invalid targets.
 func (inv *inventory) finishSync(set *settings, start time.Time, failed int) {
 	inv.checkTargetLimit(set)
 	inv.invalid.updateFault(inv.limitErr != nil, start)
-	inv.census.update(inv.list, start)
+	inv.targetSummary.update(inv.list, start)
 
 	m := set.metrics
 	m.syncFailed.WithLabelValues(set.jobLabel).Add(float64(failed))

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A targetSummary is the part of an identity that every node needs. It is immutable.
-type targetSummary struct {
+// A sharedIdentity is the part of an identity that every node needs. It is immutable.
+type sharedIdentity struct {
 	key, fetch owner.Key
 	place      owner.Place
 	interval   time.Duration
@@ -20,13 +20,13 @@ type targetSummary struct {
 	err        error // why the target cannot be scraped; the other fields are zero then
 }
 
-func newSummary(set *settings, found telemetry.Target) *targetSummary {
+func newSummary(set *settings, found telemetry.Target) *sharedIdentity {
 	id, err := newIdentity(set, found, 0)
 	if err != nil {
-		return &targetSummary{err: err}
+		return &sharedIdentity{err: err}
 	}
 
-	return &targetSummary{
+	return &sharedIdentity{
 		key:       id.key,
 		fetch:     id.fetch,
 		place:     id.place,
@@ -38,13 +38,13 @@ func newSummary(set *settings, found telemetry.Target) *targetSummary {
 
 // A listEntry is all that a pool keeps of a target that only other nodes scrape.
 type listEntry struct {
-	*targetSummary
+	*sharedIdentity
 	found   telemetry.Target
 	foreign owner.Key
 }
 
-func (e listEntry) spot() owner.Spot {
-	return owner.Spot{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place}
+func (e listEntry) locator() owner.Locator {
+	return owner.Locator{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place}
 }
 
 func (e listEntry) toSchedule() schedule.Entry {
@@ -95,7 +95,7 @@ func (l *targetList) recycle() *targetList {
 }
 
 // fill makes l the list of found, which has one summary each. foreign is as in Pool.SetMixed.
-func (l *targetList) fill(set *settings, found []telemetry.Target, summaries []*targetSummary, foreign []owner.Key) {
+func (l *targetList) fill(set *settings, found []telemetry.Target, summaries []*sharedIdentity, foreign []owner.Key) {
 	l.set = set
 	l.entries = keyindex.ResetBuffer(l.entries, len(found))
 	l.positions.Reset(len(found))
@@ -109,7 +109,7 @@ func (l *targetList) fill(set *settings, found []telemetry.Target, summaries []*
 			continue
 		}
 
-		e := listEntry{targetSummary: s, found: found[i]}
+		e := listEntry{sharedIdentity: s, found: found[i]}
 		if i < len(foreign) {
 			e.foreign = foreign[i]
 		}

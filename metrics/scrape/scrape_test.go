@@ -423,14 +423,14 @@ func TestSignedURLsKeepTheirKeysAndUseTheNewestSignature(t *testing.T) {
 			fmt.Fprintf(w, "x %s\nhost_bytes %d\n", req.FormValue("sig"), len(req.Host))
 		})
 
-		var keys []owner.Spot
+		var keys []owner.Locator
 		for _, signature := range []string{"1", "2"} {
 			target := labels.FromStrings("__address__", "a:80", "__param_sig", signature)
 			id, err := newIdentity(r.pool.set, target, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
-			keys = append(keys, id.spot())
+			keys = append(keys, id.locator())
 
 			r.pool.SetTargets([]telemetry.Target{target})
 			expectBatches(t, r.nextInterval(), `{"host_bytes"} 12`+"\n"+`{"x"} `+signature)

@@ -72,7 +72,7 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
 	t := j.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	defer j.set.depot.Discard(pg)
+	defer j.set.pagePool.Discard(pg)
 
 	w := <-s.commons.walks // limits concurrency to the number of processors
 	defer func() { s.commons.walks <- w }()

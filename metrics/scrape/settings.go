@@ -28,7 +28,7 @@ type settings struct {
 	log            *slog.Logger
 	metrics        *metrics
 	jobLabel       string // of metrics
-	depot          *fetch.Depot
+	pagePool       *fetch.PagePool
 	credentials    *httpauth.Source // nil: all scrapes need net/http
 	header         string           // lines of a request that package fetch makes
 	failures       *failureLog      // nil: none
@@ -77,7 +77,7 @@ func (s *settings) useCommons(c *Commons) {
 	s.cfg.Commons = c
 	s.cfg.Limits.Room = c.defaultBodyLimit
 	s.metrics = c.metrics
-	s.depot = c.depot
+	s.pagePool = c.pagePool
 	s.jobLabel = cmp.Or(c.name, s.cfg.JobName)
 }
 

@@ -23,9 +23,9 @@ func makeRandomTarget(random *rand.Rand) telemetry.Target {
 
 // describePool returns the status of a pool's targets.
 func describePool(p *Pool) []any {
-	census := p.Census()
+	targetSummary := p.TargetSummary()
 	leftOut, n, _ := p.LeftOut()
-	return []any{p.Targets(), census.Count, census.Digest, census.Interval, leftOut, n, p.Origins(func(owner.Key) bool { return true })}
+	return []any{p.Targets(), targetSummary.Count, targetSummary.Digest, targetSummary.Interval, leftOut, n, p.Origins(func(owner.Key) bool { return true })}
 }
 
 func TestChangedPoolEqualsANewOne(t *testing.T) {

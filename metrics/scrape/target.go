@@ -114,7 +114,7 @@ func (t *target) isObsolete(set *settings, now time.Time) bool {
 	}
 
 	if t.custody.Stage() == handover.Away {
-		mustReportRemoval := t.id.localNode == "" && set.isNextOwner(t.id.spot(), t.id.Interval, now)
+		mustReportRemoval := t.id.localNode == "" && set.isNextOwner(t.id.locator(), t.id.Interval, now)
 		if !mustReportRemoval {
 			return true
 		}

@@ -152,7 +152,7 @@ func (b *Balancer) Run(ctx context.Context) error {
 
 		// A member stops when its window ends, and a sampler does not wait long for spans sent there.
 		next := now.Add(checkInterval)
-		if changes := members.View.Dates(now, next); len(changes) > 0 {
+		if changes := members.View.EffectiveTimes(now, next); len(changes) > 0 {
 			next = changes[0]
 		}
 

@@ -46,7 +46,7 @@ func (m *mover) run(ctx context.Context) {
 		view, changed := m.sampler.cfg.View.Get()
 		now := time.Now()
 		var effective <-chan time.Time
-		if effectiveTimes := view.Dates(now, now.AddDate(1, 0, 0)); len(effectiveTimes) > 0 {
+		if effectiveTimes := view.EffectiveTimes(now, now.AddDate(1, 0, 0)); len(effectiveTimes) > 0 {
 			effective = time.After(effectiveTimes[0].Sub(now))
 		}
 

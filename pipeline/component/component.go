@@ -281,7 +281,7 @@ type Kind struct {
 	Check func(args any) error // see Derived; nil if the arguments validate themselves
 
 	// Lint finds valid arguments that are probably not intended. It may be nil.
-	Lint func(args any) []Mistake
+	Lint func(args any) []ArgumentError
 
 	// CachesCredentials reports whether an instance reads the credential files in args only when it is
 	// built or updated. The pipeline then updates it when they change. Nil means false.

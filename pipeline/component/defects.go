@@ -17,7 +17,7 @@ import (
 // of the configuration from running. One file often serves many machines, and some of them lack a
 // variable or a certificate.
 type Defect struct {
-	Mistake
+	ArgumentError
 	Blocks  []int // for the first names of Path, the index among the blocks with that name
 	MayPass bool  // it may be resolved without a change of the arguments
 }

@@ -9,7 +9,7 @@ type Derived struct {
 	Arguments func() reflect.Type // struct with alloy tags
 	Exports   reflect.Type        // struct with alloy tags; nil if there are no exports
 
-	// Check validates args beyond their types, and returns joined Mistake errors. It does not start
+	// Check validates args beyond their types, and returns joined ArgumentError errors. It does not start
 	// the component.
 	Check func(args any) error
 	Build func(env Env, args any) (Instance[any], error)
@@ -32,11 +32,11 @@ func (d Derived) Kind() Kind {
 	}
 }
 
-// A Mistake is a validation error with the path of the invalid argument.
-type Mistake struct {
+// An ArgumentError is a validation error with the path of the invalid argument.
+type ArgumentError struct {
 	Path []string // names of the enclosing blocks, outermost first, and of the argument
 	Text string
 }
 
 // Error returns the text.
-func (m Mistake) Error() string { return m.Text }
+func (m ArgumentError) Error() string { return m.Text }

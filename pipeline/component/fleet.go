@@ -16,8 +16,8 @@ type (
 	Scraper interface {
 		Targets() []status.Target
 
-		// Census returns a summary of the target set. It is called every few seconds.
-		Census() status.Census
+		// TargetSummary returns a summary of the target set. It is called every few seconds.
+		TargetSummary() status.TargetSummary
 
 		// Scrapes returns this node's recent scrapes of a target, oldest first, or none for an
 		// unknown key. Only the latest failure has its original error; earlier failures have a
@@ -40,7 +40,7 @@ type (
 
 	// A Lister has a list of targets or logs, which nodes compare to find stale discovery.
 	// Every Scraper is one.
-	Lister interface{ Census() status.Census }
+	Lister interface{ TargetSummary() status.TargetSummary }
 
 	// A Prober returns the settings with which it fetches a target, or nil for an unknown key.
 	Prober interface {

@@ -197,8 +197,8 @@ func Format(text []byte) string {
 type Result struct {
 	Text  []byte
 	Notes []Note
-	// Mistakes lists the errors for which the original program would reject the source.
-	Mistakes diag.Diagnostics
+	// ArgumentErrors lists the errors for which the original program would reject the source.
+	ArgumentErrors diag.Diagnostics
 
 	name    string // of the source
 	origins []origin
@@ -314,11 +314,11 @@ func (w *writer) finish() (Result, error) {
 	}
 
 	return Result{
-		name:     w.lines.files[0].name,
-		Text:     append(bytes.TrimRight(out.Bytes(), "\n"), '\n'),
-		Notes:    slices.Compact(w.notes), // several jobs can report the same global setting
-		Mistakes: graph.Sort(w.errs),
-		origins:  origins,
+		name:           w.lines.files[0].name,
+		Text:           append(bytes.TrimRight(out.Bytes(), "\n"), '\n'),
+		Notes:          slices.Compact(w.notes), // several jobs can report the same global setting
+		ArgumentErrors: graph.Sort(w.errs),
+		origins:        origins,
 	}, nil
 }
 

@@ -32,7 +32,7 @@ func TestConvertedFiles(t *testing.T) {
 			if err != nil && !errors.As(err, &syntaxErrors) {
 				return "error: " + err.Error() + "\n"
 			}
-			errs := append(syntaxErrors, r.Mistakes...)
+			errs := append(syntaxErrors, r.ArgumentErrors...)
 			if c.Words[0] == "prometheus" {
 				if _, err := config.Load(c.Input, slog.New(slog.DiscardHandler)); (err != nil) != (len(errs) > 0) {
 					t.Errorf("Prometheus reports %v, but divvy reports %v, for\n%s", err, errs, c.Input)
@@ -76,8 +76,8 @@ func TestDiscoveryIsConverted(t *testing.T) {
 	f := func(config, want string) {
 		t.Helper()
 		r, err := convert.Prometheus(convert.Source{Text: []byte("remote_write: [{url: http://r/}]\nscrape_configs:\n- job_name: x\n  " + config)}, components.All())
-		if err != nil || len(r.Notes)+len(r.Mistakes) > 0 || !strings.Contains(string(r.Text), want) {
-			t.Errorf("%s: %v %v %v\n%s", config, err, r.Notes, r.Mistakes, r.Text)
+		if err != nil || len(r.Notes)+len(r.ArgumentErrors) > 0 || !strings.Contains(string(r.Text), want) {
+			t.Errorf("%s: %v %v %v\n%s", config, err, r.Notes, r.ArgumentErrors, r.Text)
 		}
 	}
 	f(`kubernetes_sd_configs: [{role: pod, namespaces: {names: [a]}, selectors: [{role: pod, label: x=y}]}]`, "selectors {")
@@ -135,7 +135,7 @@ func TestResultIsValidAfterOmittingErrors(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			errs := r.Mistakes
+			errs := r.ArgumentErrors
 			if errs == nil {
 				_, err := pipeline.Check(pipeline.Config{Kinds: components.All(), Level: component.Experimental}, map[string][]byte{"": r.Text})
 				errors.As(err, &errs)
@@ -182,7 +182,7 @@ func TestSectionOfTheWrongTypeIsAnError(t *testing.T) {
 	f := func(from func(convert.Source, []component.Kind) (convert.Result, error), text, want string) {
 		t.Helper()
 		r, err := from(convert.Source{Text: []byte(text)}, components.All())
-		if got := fmt.Sprint(err, []diag.Diagnostic(r.Mistakes)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(err, []diag.Diagnostic(r.ArgumentErrors)); !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
@@ -206,8 +206,8 @@ func TestIncludedFilesAreConverted(t *testing.T) {
 		}, components.All())
 	}
 	r, err := f("scrape_configs:\n- job_name: b\n  bearer_token_file: token\n  vultr_sd_configs: [{region: eu}]\n")
-	if text := string(r.Text); err != nil || r.Mistakes != nil || strings.Count(text, `"7s"`) != 4 || !strings.Contains(text, `"/home/sub/jobs/token"`) {
-		t.Errorf("%v %v\n%s", err, r.Mistakes, text)
+	if text := string(r.Text); err != nil || r.ArgumentErrors != nil || strings.Count(text, `"7s"`) != 4 || !strings.Contains(text, `"/home/sub/jobs/token"`) {
+		t.Errorf("%v %v\n%s", err, r.ArgumentErrors, text)
 	}
 	if want := "line 3: sub/jobs/b.yml, line 4: vultr_sd_configs is left out: divvy has no discovery.vultr"; fmt.Sprint(r.Notes) != "["+want+"]" {
 		t.Errorf("notes: %v; want %s", r.Notes, want)
@@ -215,8 +215,8 @@ func TestIncludedFilesAreConverted(t *testing.T) {
 	expectError := func(included, want string) {
 		t.Helper()
 		r, err := f(included)
-		errors.As(err, &r.Mistakes)
-		if got := r.Mistakes.Error(); got != want {
+		errors.As(err, &r.ArgumentErrors)
+		if got := r.ArgumentErrors.Error(); got != want {
 			t.Errorf("%s\n%s; want %s", included, got, want)
 		}
 	}
@@ -250,7 +250,7 @@ func FuzzPrometheus(f *testing.F) {
 			if err != nil && strings.Contains(err.Error(), "BUG") {
 				t.Error(err)
 			}
-			source.Omit(r.Mistakes)
+			source.Omit(r.ArgumentErrors)
 		}
 	})
 }

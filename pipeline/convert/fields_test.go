@@ -32,11 +32,11 @@ func convertValid(t *testing.T, text string) string {
 		from = convert.Promtail
 	}
 	r, err := from(convert.Source{Text: []byte(text)}, components.All())
-	if err == nil && r.Mistakes == nil {
+	if err == nil && r.ArgumentErrors == nil {
 		_, err = pipeline.Check(pipeline.Config{Kinds: components.All(), Level: component.Experimental}, map[string][]byte{"x.alloy": r.Text})
 	}
-	if err != nil || r.Mistakes != nil {
-		t.Errorf("%s\n%v %v\n%s", text, err, r.Mistakes, r.Text)
+	if err != nil || r.ArgumentErrors != nil {
+		t.Errorf("%s\n%v %v\n%s", text, err, r.ArgumentErrors, r.Text)
 	}
 	return fmt.Sprintf("%s%v", r.Text, r.Notes)
 }

@@ -35,8 +35,8 @@ var listKinds = sync.OnceValue(func() []component.Kind {
 // decodeResult validates a converted configuration and returns the effective arguments of its
 // first component of a type, defaults included. It starts no component.
 func decodeResult(r convert.Result, kind string) (flatValues, error) {
-	if r.Mistakes != nil {
-		return nil, r.Mistakes
+	if r.ArgumentErrors != nil {
+		return nil, r.ArgumentErrors
 	}
 	if _, err := pipeline.Check(pipeline.Config{Kinds: listKinds(), Level: component.Experimental}, map[string][]byte{"x.alloy": r.Text}); err != nil {
 		return nil, err

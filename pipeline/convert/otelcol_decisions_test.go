@@ -258,7 +258,7 @@ func (s upstreamSetting) checkDecided(t *testing.T, kinds []component.Kind, expo
 	for _, n := range r.Notes {
 		isDecided = isDecided || n.Line == 2
 	}
-	for _, d := range r.Mistakes {
+	for _, d := range r.ArgumentErrors {
 		if strings.Contains(d.Message, "unknown setting") || strings.Contains(d.Message, "another level") {
 			t.Errorf("%v: %s", s, d.Message)
 		}
@@ -266,7 +266,7 @@ func (s upstreamSetting) checkDecided(t *testing.T, kinds []component.Kind, expo
 	}
 
 	if !isDecided && !slices.ContainsFunc(silentSettings, func(end string) bool { return strings.HasSuffix(s.key, end) }) {
-		t.Errorf("%v %s is ignored: %v", s, exporter, r.Mistakes.Error())
+		t.Errorf("%v %s is ignored: %v", s, exporter, r.ArgumentErrors.Error())
 	}
 }
 

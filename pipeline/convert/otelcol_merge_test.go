@@ -63,8 +63,8 @@ func TestFilesAreMergedAsByTheCollector(t *testing.T) {
 	convertToLines := func(texts ...string) string {
 		t.Helper()
 		r, err := convert.Collector(newMergedSource(texts...), kinds)
-		if err != nil || len(r.Mistakes) > 0 {
-			t.Fatalf("%q: %v %v", texts, err, r.Mistakes)
+		if err != nil || len(r.ArgumentErrors) > 0 {
+			t.Fatalf("%q: %v %v", texts, err, r.ArgumentErrors)
 		}
 
 		// The library does not keep the order of keys.
@@ -100,9 +100,9 @@ func TestErrorsAndNotesNameTheMergedFile(t *testing.T) {
 	f := func(overlay, want string) {
 		t.Helper()
 		r, err := convert.Collector(newMergedSource(baseCollectorFile, "", overlay), kinds)
-		errors.As(err, &r.Mistakes)
+		errors.As(err, &r.ArgumentErrors)
 
-		got := fmt.Sprint(err, []diag.Diagnostic(r.Mistakes))
+		got := fmt.Sprint(err, []diag.Diagnostic(r.ArgumentErrors))
 		for _, n := range r.Notes {
 			got += fmt.Sprintf(" %s, %s", n.File, n)
 		}

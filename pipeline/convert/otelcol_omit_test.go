@@ -28,8 +28,8 @@ func TestPipelinesThatCannotRunAreLeftOut(t *testing.T) {
 		t.Helper()
 		from := convert.Source{Text: []byte(omissionComponents + "    " + strings.Join(pipelines, "\n    "))}
 		r, err := convert.Collector(from, kinds)
-		for tries := 0; err == nil && len(r.Mistakes) > 0 && tries < 5; tries++ {
-			from.Omit(r.Mistakes)
+		for tries := 0; err == nil && len(r.ArgumentErrors) > 0 && tries < 5; tries++ {
+			from.Omit(r.ArgumentErrors)
 			r, err = convert.Collector(from, kinds)
 		}
 
@@ -45,8 +45,8 @@ func TestPipelinesThatCannotRunAreLeftOut(t *testing.T) {
 			got[0], _, _ = strings.Cut(err.Error(), ";")
 		}
 
-		if len(r.Mistakes) > 0 || strings.Join(got, "\n") != strings.Join(want, "\n") {
-			t.Errorf("%q: %v\ngot:\n%s\nwant:\n%s", pipelines, r.Mistakes, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		if len(r.ArgumentErrors) > 0 || strings.Join(got, "\n") != strings.Join(want, "\n") {
+			t.Errorf("%q: %v\ngot:\n%s\nwant:\n%s", pipelines, r.ArgumentErrors, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 	const traces = "traces: {receivers: [zipkin], exporters: [debug]}"

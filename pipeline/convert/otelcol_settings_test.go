@@ -25,7 +25,7 @@ func describeCollector(t *testing.T, from convert.Source) string {
 		t.Fatal(err)
 	}
 
-	errs := r.Mistakes
+	errs := r.ArgumentErrors
 	if errs == nil {
 		_, err := pipeline.Check(pipeline.Config{Kinds: kinds, Level: component.Experimental}, map[string][]byte{"": r.Text})
 		errors.As(err, &errs)
@@ -222,7 +222,7 @@ func TestRejectedSettingsCanBeOmitted(t *testing.T) {
 	f := func(from convert.Source, parts ...string) {
 		t.Helper()
 		r, _ := convert.Collector(from, sharedKinds())
-		from.Omit(r.Mistakes)
+		from.Omit(r.ArgumentErrors)
 		checkCollector(t, from, parts...)
 	}
 	f(newScrapeSource("target_allocator: {endpoint: e}, config: {scrape_configs: [{job_name: stays}]}"), "left out: target_allocator", "stays")

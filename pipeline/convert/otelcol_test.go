@@ -34,10 +34,10 @@ func TestMissingReceiverIsOmittedWithoutItsPipeline(t *testing.T) {
 	from := convert.Source{Text: []byte(`{receivers: {zipkin: , datadog: }, exporters: {debug: },
   service: {pipelines: {traces: {receivers: [zipkin, datadog], exporters: [debug]}}}}`)}
 	r, _ := convert.Collector(from, components.All())
-	from.Omit(r.Mistakes)
+	from.Omit(r.ArgumentErrors)
 	r, err := convert.Collector(from, components.All())
-	if err != nil || len(r.Mistakes) > 0 || len(r.Notes) != 1 || !strings.Contains(string(r.Text), "otelcol.receiver.zipkin") {
-		t.Errorf("%v %v %v\n%s", err, r.Mistakes, r.Notes, r.Text)
+	if err != nil || len(r.ArgumentErrors) > 0 || len(r.Notes) != 1 || !strings.Contains(string(r.Text), "otelcol.receiver.zipkin") {
+		t.Errorf("%v %v %v\n%s", err, r.ArgumentErrors, r.Notes, r.Text)
 	}
 }
 
@@ -46,7 +46,7 @@ func TestRulesReadAJobNameFromTheEnvironment(t *testing.T) {
 	r, err := convert.Collector(convert.Source{Text: []byte(`{receivers: {prometheus: {config: {scrape_configs: [{job_name: "${env:JOB}",
   static_configs: [{targets: ["a:1"]}], relabel_configs: [{source_labels: [job], target_label: app}]}]}}}, exporters: {debug: },
   service: {pipelines: {metrics: {receivers: [prometheus], exporters: [debug]}}}}`)}, components.All())
-	if err != nil || len(r.Mistakes) > 0 || !strings.Contains(string(r.Text), `string.replace(sys.env("JOB"), "$", "$$")`) {
-		t.Errorf("%v %v\n%s", err, r.Mistakes, r.Text)
+	if err != nil || len(r.ArgumentErrors) > 0 || !strings.Contains(string(r.Text), `string.replace(sys.env("JOB"), "$", "$$")`) {
+		t.Errorf("%v %v\n%s", err, r.ArgumentErrors, r.Text)
 	}
 }

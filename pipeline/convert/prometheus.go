@@ -84,7 +84,7 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	}
 
 	r, err := p.finish()
-	r.Mistakes = errs
+	r.ArgumentErrors = errs
 	return r, err
 }
 

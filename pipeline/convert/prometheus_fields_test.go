@@ -257,13 +257,13 @@ func (s section) checkSettings(t *testing.T, path string, settings map[string]an
 		t.Fatalf("%s: %v", shown, err)
 	}
 	if rejection != nil {
-		if r.Mistakes == nil {
+		if r.ArgumentErrors == nil {
 			t.Errorf("%s: %s: no error, but Prometheus reports: %v", path, shown, rejection)
 		}
 		return nil
 	}
 	got, err := decodeResult(r, s.kind)
-	if err != nil && r.Mistakes == nil && isUnusable(path, c) {
+	if err != nil && r.ArgumentErrors == nil && isUnusable(path, c) {
 		return c
 	}
 	if err != nil {
@@ -321,15 +321,15 @@ func TestAWSRegionIsNotLookedUp(t *testing.T) {
 		checkParts(t, prometheusHead+job, "!placeholder")
 	}
 	r, err := convert.Prometheus(convert.Source{Text: []byte(prometheusHead + "ec2_sd_configs: [{}, {filters: [{name: a}]}]")}, listKinds())
-	if err != nil || len(r.Mistakes) != 1 || !strings.Contains(r.Mistakes[0].Message, "filter values") {
-		t.Errorf("got %v and %v, want one error about the filter", err, r.Mistakes)
+	if err != nil || len(r.ArgumentErrors) != 1 || !strings.Contains(r.ArgumentErrors[0].Message, "filter values") {
+		t.Errorf("got %v and %v, want one error about the filter", err, r.ArgumentErrors)
 	}
 }
 
 func TestErrorInAWSDiscoveryIsLocated(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	r, err := convert.Prometheus(convert.Source{Text: []byte(prometheusHead + "aws_sd_configs: [{role: ec2, prot: 1}]")}, listKinds())
-	if got, want := formatErrors(r.Mistakes), "4:32-35: unknown setting \"prot\"; did you mean \"port\"?\n"; err != nil || got != want {
+	if got, want := formatErrors(r.ArgumentErrors), "4:32-35: unknown setting \"prot\"; did you mean \"port\"?\n"; err != nil || got != want {
 		t.Errorf("got %v and %s, want %s", err, got, want)
 	}
 }

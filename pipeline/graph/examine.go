@@ -183,7 +183,7 @@ func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 		d.Path = d.Path[1:]
 	}
 
-	start, end := locateError(b, d.Mistake)
+	start, end := locateError(b, d.ArgumentError)
 	return diag.Diagnostic{
 		Severity: diag.SeverityLevelError,
 		StartPos: start.Position(),
@@ -192,10 +192,10 @@ func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 	}
 }
 
-// locateError returns the range in b that err refers to. It follows the path of a component.Mistake
+// locateError returns the range in b that err refers to. It follows the path of a component.ArgumentError
 // as far as b contains it, and then falls back to guessErrorRange.
 func locateError(b *ast.BlockStmt, err error) (start, end token.Pos) {
-	var m component.Mistake
+	var m component.ArgumentError
 	errors.As(err, &m)
 
 	for _, name := range m.Path {

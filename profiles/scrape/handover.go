@@ -29,7 +29,7 @@ func (p *Pool) newDriver(cfg Config) *ownership.Driver[handoverItem, deltaState]
 	describe := func(x handoverItem) ownership.Item[deltaState] {
 		return ownership.Item[deltaState]{
 			Custody:  &x.s.custody,
-			Spot:     x.t.id.spot(),
+			Locator:  x.t.id.locator(),
 			Part:     x.s.req.name,
 			Interval: p.set.cfg.Interval,
 		}

@@ -216,7 +216,7 @@ func TestStoppedPoolIgnoresBaselines(t *testing.T) {
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
 			for _, s := range target.sources {
 				x, _ := s.custody.Take(s.custody.Term())
-				if x.base == nil || !pool.set.ownsSlot(owner.Spot{Key: key}, slot) {
+				if x.base == nil || !pool.set.ownsSlot(owner.Locator{Key: key}, slot) {
 					continue
 				}
 				offered++

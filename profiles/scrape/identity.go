@@ -31,7 +31,7 @@ const secondsParam = "seconds"
 // configuration change creates a new one for the same target.
 type targetIdentity struct {
 	key           owner.Key
-	fetch         owner.Key // as in owner.Spot
+	fetch         owner.Key // as in owner.Locator
 	place         owner.Place
 	url           string           // base URL of the profiles, redacted
 	job           string           // value of the job label
@@ -39,8 +39,8 @@ type targetIdentity struct {
 	requests      []*profileRequest
 }
 
-func (id *targetIdentity) spot() owner.Spot {
-	return owner.Spot{Key: id.key, Fetch: id.fetch, Place: id.place}
+func (id *targetIdentity) locator() owner.Locator {
+	return owner.Locator{Key: id.key, Fetch: id.fetch, Place: id.place}
 }
 
 // A profileRequest describes how to fetch one profile type from one target. It is immutable.

@@ -45,7 +45,7 @@ type job struct {
 	index  int // in scrape.results
 
 	key           owner.Key
-	spot          owner.Spot
+	locator       owner.Locator
 	slot          time.Time
 	late          time.Duration
 	caughtUp      bool
@@ -74,12 +74,12 @@ func (j *job) isOverdue() bool {
 func (j *job) isStillOwned() bool {
 	now := time.Now()
 	latest := j.slot.Add(now.Round(0).Sub(j.slot).Truncate(j.set.cfg.Interval))
-	return !j.set.cfg.Lease.Lapsed(now) && j.set.ownsSlot(j.spot, latest)
+	return !j.set.cfg.Lease.Lapsed(now) && j.set.ownsSlot(j.locator, latest)
 }
 
 // ownsSlot reports whether this node owns a slot of a target.
-func (s *poolSettings) ownsSlot(spot owner.Spot, slot time.Time) bool {
-	m, ok := s.cfg.View.Load().OwnerOf(spot, slot)
+func (s *poolSettings) ownsSlot(locator owner.Locator, slot time.Time) bool {
+	m, ok := s.cfg.View.Load().OwnerOf(locator, slot)
 	return ok && m.Name == s.cfg.Self && !m.Peer
 }
 

@@ -102,18 +102,18 @@ func New(cfg Config) (*Pool, error) {
 // countOwned returns the number of targets that this node currently owns.
 func (p *Pool) countOwned() float64 {
 	p.mu.Lock()
-	spots := make([]owner.Spot, len(p.order))
+	locators := make([]owner.Locator, len(p.order))
 	view := p.set.cfg.View.Load()
 	self := p.set.cfg.Self
 	for i, key := range p.order {
-		spots[i] = p.targets[key].id.spot()
+		locators[i] = p.targets[key].id.locator()
 	}
 	p.mu.Unlock()
 
 	n := 0
 	now := time.Now().Round(0)
-	for _, spot := range spots {
-		if m, ok := view.OwnerOf(spot, now); ok && m.Name == self && !m.Peer {
+	for _, locator := range locators {
+		if m, ok := view.OwnerOf(locator, now); ok && m.Name == self && !m.Peer {
 			n++
 		}
 	}
@@ -303,7 +303,7 @@ func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
 			scrape:        scrape,
 			index:         i,
 			key:           d.Key,
-			spot:          t.id.spot(),
+			locator:       t.id.locator(),
 			slot:          d.Slot,
 			late:          d.Late,
 			caughtUp:      d.CaughtUp,

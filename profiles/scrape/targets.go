@@ -25,12 +25,12 @@ func (p *Pool) updateDigestLocked(now time.Time) {
 	}
 }
 
-// Census returns a summary of the target set. It is cheap. The caller fills in Component and
+// TargetSummary returns a summary of the target set. It is cheap. The caller fills in Component and
 // Clustered.
-func (p *Pool) Census() status.Census {
+func (p *Pool) TargetSummary() status.TargetSummary {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return status.Census{
+	return status.TargetSummary{
 		Count:    len(p.order),
 		Digest:   p.targetSet.digest,
 		Interval: p.set.cfg.Interval,

@@ -30,7 +30,7 @@ type Target struct {
 	Component string           `json:"component"` // ID, e.g. prometheus.scrape.default
 	Key       owner.Key        `json:"key,string"`
 	Foreign   owner.Key        `json:"foreign,string,omitempty"` // key on nodes that run other software; zero: same as Key
-	Fetch     owner.Key        `json:"fetch,string,omitempty"`   // as in owner.Spot
+	Fetch     owner.Key        `json:"fetch,string,omitempty"`   // as in owner.Locator
 	Place     owner.Place      `json:"place,omitzero"`
 	Job       string           `json:"job"`
 	URL       string           `json:"url"`
@@ -48,12 +48,12 @@ type Target struct {
 
 // Owner returns the member that serves the given slot of t according to view.
 func (t *Target) Owner(view owner.View, slot time.Time) (owner.Member, bool) {
-	return view.OwnerOf(t.Spot(), slot)
+	return view.OwnerOf(t.Locator(), slot)
 }
 
-// Spot returns the keys that place t on the ring.
-func (t *Target) Spot() owner.Spot {
-	return owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}
+// Locator returns the keys that place t on the ring.
+func (t *Target) Locator() owner.Locator {
+	return owner.Locator{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}
 }
 
 // A LeftOut is a discovered target that is not scraped because its labels are invalid.
@@ -63,9 +63,9 @@ type LeftOut struct {
 	Reason    string           `json:"reason"`              // the error, and how to fix it
 }
 
-// A Census summarises the target set of a component. Two nodes have the same targets if their
+// A TargetSummary summarises the target set of a component. Two nodes have the same targets if their
 // digests are equal.
-type Census struct {
+type TargetSummary struct {
 	Component string
 	Clustered bool
 	Count     int
@@ -97,9 +97,9 @@ type Cost struct {
 	CPU    float64 // seconds per second
 }
 
-// Spot returns the keys that place c on the ring.
-func (c *Cost) Spot() owner.Spot {
-	return owner.Spot{Key: c.Key, Foreign: c.Foreign, Fetch: c.Fetch, Place: c.Place}
+// Locator returns the keys that place c on the ring.
+func (c *Cost) Locator() owner.Locator {
+	return owner.Locator{Key: c.Key, Foreign: c.Foreign, Fetch: c.Fetch, Place: c.Place}
 }
 
 // A Scrape is the result of one scrape of a target.

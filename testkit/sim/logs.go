@@ -88,8 +88,8 @@ func (l *Logs) openSource(n *Node) *logSource {
 func (s *logSource) listLogs() {
 	var entries []ownership.Entry
 	for _, e := range s.w.listEntries(s.w.rollout.version) {
-		spot := owner.Spot{Key: e.Key, Fetch: e.Fetch}
-		entries = append(entries, ownership.Entry{ID: uint64(s.w.index[e.Key]), Spot: spot})
+		locator := owner.Locator{Key: e.Key, Fetch: e.Fetch}
+		entries = append(entries, ownership.Entry{ID: uint64(s.w.index[e.Key]), Locator: locator})
 	}
 
 	s.table.Set(s.node.clock(), entries)

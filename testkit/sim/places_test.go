@@ -184,7 +184,7 @@ func TestAMillionTargetsAreDividedAmongThreeHundredNodes(t *testing.T) {
 		listed, most = listed+count, max(most, count)
 	}
 	for _, c := range costs {
-		m, _ := o.View.OwnerOf(owner.Spot{Key: c.Key, Place: c.Place}, now)
+		m, _ := o.View.OwnerOf(owner.Locator{Key: c.Key, Place: c.Place}, now)
 		if !isListed[[2]string{m.Name, c.Place.Location().Host}] || o.View.Distance(m.Name, c.Place) != owner.SameZone {
 			t.Fatalf("%s owns a target at %+v that it does not list, or that is in another zone", m.Name, c.Place.Location())
 		}

@@ -82,7 +82,7 @@ func TestNoSlotIsServedBelowTheQuorumBeforeTheDeadline(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		c := healthyConfig(seed)
 		size := 2 + int(seed%4)
-		c.Quorum = owner.Quorum{Size: size, Patience: 60 * time.Second}
+		c.Quorum = owner.Quorum{Size: size, Timeout: 60 * time.Second}
 		w := New(c)
 		for i := range size - 1 {
 			w.Start(nodeName(i))

@@ -45,8 +45,8 @@ func (s *scraper) currentDriver() *ownership.Driver[int, struct{}] {
 			Timeout: holdTime,
 		}
 		describeItem := func(i int) ownership.Item[struct{}] {
-			spot := owner.Spot{Key: w.keys[i], Fetch: w.entries[i].Fetch}
-			return ownership.Item[struct{}]{Custody: &s.targets[i].custody, Spot: spot, Interval: w.cfg.Interval}
+			locator := owner.Locator{Key: w.keys[i], Fetch: w.entries[i].Fetch}
+			return ownership.Item[struct{}]{Custody: &s.targets[i].custody, Locator: locator, Interval: w.cfg.Interval}
 		}
 		s.driver = ownership.NewDriver(cfg, describeItem, s.applyStep)
 	}

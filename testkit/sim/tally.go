@@ -97,7 +97,7 @@ func (w *World) Owners() []string {
 
 		view := w.viewOf(n.roster)
 		for i, e := range w.entries {
-			m, ok := view.OwnerOf(owner.Spot{Key: e.Key, Fetch: e.Fetch, Place: e.Place}, n.clock())
+			m, ok := view.OwnerOf(owner.Locator{Key: e.Key, Fetch: e.Fetch, Place: e.Place}, n.clock())
 			switch {
 			case !ok || !serving[m.Name]:
 				return nil

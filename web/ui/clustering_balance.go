@@ -61,7 +61,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 
 	v.Tone, v.Description = describeBalance(s, sharesDiscovery)
 	v.At = s.At
-	if len(s.Giants) > 0 && s.Busiest != "" {
+	if len(s.OversizedTargets) > 0 && s.Busiest != "" {
 		v.Description += " These figures count a target that is too large for one node as one fair share; " +
 			"the Load column shows its full size."
 	}
@@ -75,7 +75,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		v.Loads[l.Node] = l.Load
 	}
 
-	for _, g := range s.Giants {
+	for _, g := range s.OversizedTargets {
 		v.Problems = append(v.Problems, describeHeavyTarget(g))
 	}
 	if text := describeMemoryShortage(s); text != "" {

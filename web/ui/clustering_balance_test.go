@@ -26,7 +26,7 @@ func TestBalanceViewDescribesLoad(t *testing.T) {
 	f("Moving 1 target to other nodes brings that to 1.02.", balance.State{Busiest: "b", Worst: 1.4, After: 1.02, Targets: 1, Acts: true})
 	f("b carries 1.20 times its fair share of the load. No move", balance.State{Busiest: "b", Worst: 1.2})
 	f("not known how even the load is: c does not answer.", balance.State{Paused: "c does not answer"})
-	f("http://x/ on b has 1.2M series, 2.1 times the fair share", balance.State{Busiest: "b", Worst: 1, Giants: []balance.Heavy{{URL: "http://x/", Node: "b", Series: 1_200_000, Share: 2.1}}})
+	f("http://x/ on b has 1.2M series, 2.1 times the fair share", balance.State{Busiest: "b", Worst: 1, OversizedTargets: []balance.Heavy{{URL: "http://x/", Node: "b", Series: 1_200_000, Share: 2.1}}})
 	if v := newBalanceView([]report.Node{{}}, false); v.Description != "" {
 		t.Errorf("got %q without a balance state, want no text", v.Description)
 	}
@@ -41,7 +41,7 @@ func TestBalanceViewSuggestsRemedies(t *testing.T) {
 			t.Errorf("got %q; want %q", v.Problems, want)
 		}
 	}
-	heavy := func(g balance.Heavy) balance.State { return balance.State{Giants: []balance.Heavy{g}} }
+	heavy := func(g balance.Heavy) balance.State { return balance.State{OversizedTargets: []balance.Heavy{g}} }
 	f("The log of shop/web-1:app on b costs 1.3 times the fair share of a node, so no placement helps. "+
 		"Write fewer lines, read the log from its file with loki.source.file, or run fewer and larger nodes.",
 		heavy(balance.Heavy{URL: "the log of shop/web-1:app", Unit: "lines", Node: "b", Share: 1.3}))

@@ -5,8 +5,8 @@ import (
 	"html/template"
 )
 
-// circlePath is the outline of the round icons.
-const circlePath = "M8 1.75a6.25 6.25 0 1 0 0 12.5a6.25 6.25 0 1 0 0-12.5z"
+// groupPath is the outline of the round icons.
+const groupPath = "M8 1.75a6.25 6.25 0 1 0 0 12.5a6.25 6.25 0 1 0 0-12.5z"
 
 // iconPaths has the strokes of each icon, on a grid of 16 by 16.
 var iconPaths = map[string]string{
@@ -15,7 +15,7 @@ var iconPaths = map[string]string{
 	"components": "M8 1.5l5.75 3.25v6.5L8 14.5l-5.75-3.25v-6.5zM2.25 4.75L8 8l5.75-3.25M8 8v6.5",
 	"graph":      "M1.5 6h4v4h-4zM10.5 1.5h4v4h-4zM10.5 10.5h4v4h-4zM5.5 8H8M10.5 3.5H8v9h2.5",
 	"clustering": "M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.5M4.5 11.25h.5",
-	"targets":    circlePath + "M8 5.5a2.5 2.5 0 1 0 0 5a2.5 2.5 0 1 0 0-5z",
+	"targets":    groupPath + "M8 5.5a2.5 2.5 0 1 0 0 5a2.5 2.5 0 1 0 0-5z",
 	"logs":       "M3 1.75h6.5L13 5.25v9H3zM5.5 8h5M5.5 11h5",
 	"delivery":   "M14.25 1.75l-12.5 5l5 2.5l2.5 5zM6.75 9.25l3.5-3.5",
 	"volume":     "M2 14h12M4 11.5V8M8 11.5v-9M12 11.5v-6",
@@ -30,12 +30,12 @@ var iconPaths = map[string]string{
 
 	// Severities and states.
 	"lost":    "M5.4 1.75h5.2l3.65 3.65v5.2l-3.65 3.65H5.4L1.75 10.6V5.4zM5.75 5.75l4.5 4.5M10.25 5.75l-4.5 4.5",
-	"delayed": circlePath + "M8 4.5V8l2.5 1.5",
+	"delayed": groupPath + "M8 4.5V8l2.5 1.5",
 	"warning": "M8 2l6.5 11.75h-13zM8 6.5v3M8 11.6v.1",
-	"good":    circlePath + "M5.25 8.25l2 2l3.5-4",
-	"bad":     circlePath + "M5.75 5.75l4.5 4.5M10.25 5.75l-4.5 4.5",
-	"busy":    circlePath + "M5 8h.1M8 8h.1M11 8h.1",
-	"dim":     circlePath + "M5.5 8h5",
+	"good":    groupPath + "M5.25 8.25l2 2l3.5-4",
+	"bad":     groupPath + "M5.75 5.75l4.5 4.5M10.25 5.75l-4.5 4.5",
+	"busy":    groupPath + "M5 8h.1M8 8h.1M11 8h.1",
+	"dim":     groupPath + "M5.5 8h5",
 
 	"manual": "M8 4C6.5 2.75 4 2.5 1.75 3v9.5C4 12 6.5 12.25 8 13.5c1.5-1.25 4-1.5 6.25-1V3C12 2.5 9.5 2.75 8 4v9.5",
 }

@@ -66,8 +66,8 @@ type Features uint64
 
 // The features.
 const (
-	FetchKeys    Features = 1 << iota // it can place targets by owner.Spot.Fetch
-	Places                            // it supports owner.Spot.Place; only peers of 0.6.0 read this
+	FetchKeys    Features = 1 << iota // it can place targets by owner.Locator.Fetch
+	Places                            // it supports owner.Locator.Place; only peers of 0.6.0 read this
 	ZoneLocality                      // it runs with owner.LocalityZone
 	HostLocality                      // it runs with owner.LocalityHost
 )

@@ -62,7 +62,7 @@ func (t *table) limitFrom(now, from time.Time) time.Time {
 // time is at least Config.Lead/5 after now, so that peers learn it in time.
 func (t *table) limitToQuorum(now, from time.Time) time.Time {
 	view := t.currentView()
-	dates := view.Dates(now, from)
+	dates := view.EffectiveTimes(now, from)
 	i := slices.IndexFunc(dates, func(effective time.Time) bool { return view.Size(effective) < t.cfg.Quorum.Size })
 	if i < 0 {
 		return from

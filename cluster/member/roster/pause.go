@@ -112,7 +112,7 @@ func (r *Roster) advanceInquiry(now time.Time) {
 	if q.awaitsSelf {
 		q.slowAt = now
 	}
-	isOverdue := now.Sub(q.slowAt).Abs() >= inquiryTimeout || elapsed >= starvedPatience*inquiryTimeout
+	isOverdue := now.Sub(q.slowAt).Abs() >= inquiryTimeout || elapsed >= starvedTimeout*inquiryTimeout
 
 	switch {
 	case !q.isOpen():

@@ -111,7 +111,7 @@ func TestDepartedEntriesExpire(t *testing.T) {
 }
 
 func TestEntriesDoNotExpireBelowTheQuorum(t *testing.T) {
-	r := New(Config{Name: "me", Addr: "me:1", Instance: 1 << 20, Quorum: owner.Quorum{Size: 2, Patience: 5 * time.Minute}})
+	r := New(Config{Name: "me", Addr: "me:1", Instance: 1 << 20, Quorum: owner.Quorum{Size: 2, Timeout: 5 * time.Minute}})
 	r.Ready(at(-10))
 	gone := newServingEntry("b")
 	gone.Until = at(0)

@@ -13,9 +13,9 @@ const (
 	// host, and lets a cluster detect failures at full speed soon after them.
 	starvationPeriod = 30 * time.Second
 
-	// starvedPatience multiplies the timeouts of a starved node. Its peers are probably slow too, and each
+	// starvedTimeout multiplies the timeouts of a starved node. Its peers are probably slow too, and each
 	// false death costs all nodes two messages. It still has to take over from a host that has failed.
-	starvedPatience = 4
+	starvedTimeout = 4
 )
 
 // A tickLog finds a shortage of CPU time from the intervals between the calls of Tick.
@@ -80,7 +80,7 @@ func (l *tickLog) isStrained(now time.Time) bool {
 // stretch returns a timeout, which is longer under strain.
 func (l *tickLog) stretch(now time.Time, timeout time.Duration) time.Duration {
 	if l.isStrained(now) {
-		return starvedPatience * timeout
+		return starvedTimeout * timeout
 	}
 	return timeout
 }

@@ -120,8 +120,8 @@ func (r *Reader) Convert(first string, files map[string][]byte) (*Converted, err
 // findErrors returns the errors for which the original program would reject the configuration or,
 // if there are none, the errors that divvy's components find.
 func (c *Converted) findErrors(language Language) diag.Diagnostics {
-	if len(c.Mistakes) > 0 {
-		return c.Mistakes
+	if len(c.ArgumentErrors) > 0 {
+		return c.ArgumentErrors
 	}
 
 	cfg := language.Describe("", component.Experimental)

@@ -38,8 +38,8 @@ func (m *clusterMember) newMonitor(reporter *report.Reporter, configHash func() 
 // describeDiscovery returns the parts of this node's report that are about its targets.
 func (inv *inventory) describeDiscovery(configHash string) standaside.Report {
 	r := standaside.Report{Config: configHash, Lists: map[string]standaside.List{}}
-	for _, census := range inv.listSharedCensuses() {
-		r.Lists[census.Component] = standaside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
+	for _, targetSummary := range inv.listSharedTargetSummaries() {
+		r.Lists[targetSummary.Component] = standaside.List{Digest: targetSummary.Digest, Count: targetSummary.Count, Changed: targetSummary.Changed}
 	}
 
 	for id, h := range inv.pipeline.ComponentsAs[interface{ Health() component.Health }]() {
@@ -72,7 +72,7 @@ func (m *clusterMember) listSharedTargets(reporter *report.Reporter) iter.Seq2[s
 
 			target := standaside.Target{Component: t.Component, Key: t.Key}
 			if view.SharesDiscovery(now) {
-				target.Witness = findWitness(view, t.Spot(), m.cfg.Node.Name, now)
+				target.Witness = findWitness(view, t.Locator(), m.cfg.Node.Name, now)
 			}
 			if !yield(target, result) {
 				return
@@ -82,10 +82,10 @@ func (m *clusterMember) listSharedTargets(reporter *report.Reporter) iter.Seq2[s
 }
 
 // findWitness returns a peer that lists a target although discovery is shared.
-func findWitness(view owner.View, spot owner.Spot, self string, now time.Time) string {
-	m, _ := view.OwnerOf(spot, now)
+func findWitness(view owner.View, locator owner.Locator, self string, now time.Time) string {
+	m, _ := view.OwnerOf(locator, now)
 	if m.Name == self {
-		m, _ = view.HeirOf(spot, now)
+		m, _ = view.SuccessorOf(locator, now)
 	}
 	return m.Name
 }

@@ -22,19 +22,19 @@ func (m *clusterMember) newAdviser(configHash func() string) *balancer.Adviser {
 	}
 
 	a := balancer.New(balancer.Config{
-		Self:       m.cfg.Node.Name,
-		Mode:       m.cfg.Balance,
-		Interval:   m.cfg.balanceInterval,
-		View:       m.node.View(),
-		Costs:      m.inventory.listCosts,
-		Behind:     m.inventory.measureMoveBacklog,
-		Fault:      m.describeFault,
-		IsStarved:  func() bool { return len(m.cpuFaults.List()) > 0 },
-		Census:     m.inventory.listSharedCensuses,
-		Capacity:   containerMemory,
-		ConfigHash: configHash,
-		Used:       usedMemory,
-		Pressure:   func() float64 { return m.scale.MeasurePressure() },
+		Self:          m.cfg.Node.Name,
+		Mode:          m.cfg.Balance,
+		Interval:      m.cfg.balanceInterval,
+		View:          m.node.View(),
+		Costs:         m.inventory.listCosts,
+		Behind:        m.inventory.measureMoveBacklog,
+		Fault:         m.describeFault,
+		IsStarved:     func() bool { return len(m.cpuFaults.List()) > 0 },
+		TargetSummary: m.inventory.listSharedTargetSummaries,
+		Capacity:      containerMemory,
+		ConfigHash:    configHash,
+		Used:          usedMemory,
+		Pressure:      func() float64 { return m.scale.MeasurePressure() },
 		Needed: func() int {
 			result, _ := m.scale.Result()
 			return result.Needed

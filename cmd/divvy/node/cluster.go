@@ -96,7 +96,7 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 		"`name` of the cluster; nodes with another name are rejected")
 	fs.IntVar(&c.Node.Quorum.Size, "cluster.wait-for-size", c.Node.Quorum.Size,
 		"scrape no shared targets until the cluster has `n` nodes")
-	fs.DurationVar(&c.Node.Quorum.Patience, "cluster.wait-timeout", c.Node.Quorum.Patience,
+	fs.DurationVar(&c.Node.Quorum.Timeout, "cluster.wait-timeout", c.Node.Quorum.Timeout,
 		"scrape shared targets after this long even if the cluster is smaller; 0 waits forever")
 
 	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone,
@@ -184,7 +184,7 @@ func (c *ClusterConfig) Validate() error {
 	rejectIf(c.OrderTimeout < 0, "--cluster.order-timeout %s is negative", c.OrderTimeout)
 	rejectIf(c.Node.MaxPeers < 0, "--cluster.max-join-peers %d is negative", c.Node.MaxPeers)
 	rejectIf(c.Node.Quorum.Size < 0, "--cluster.wait-for-size %d is negative", c.Node.Quorum.Size)
-	rejectIf(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)
+	rejectIf(c.Node.Quorum.Timeout < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Timeout)
 
 	rejectIf(!slices.Contains([]balancer.Mode{balancer.Off, balancer.Advise, balancer.On}, c.Balance),
 		"--cluster.balance %q is none of off, advise and on", c.Balance)

@@ -319,7 +319,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		background.Go(func() { m.monitor.Run(ctx) })
 		background.Go(func() { m.topology.Run(work) })
 		background.Go(func() { m.publishSharing(ctx) })
-		background.Go(func() { m.intervals.run(work, c.inventory.listCensuses) })
+		background.Go(func() { m.intervals.run(work, c.inventory.listTargetSummaries) })
 	}
 	background.Go(func() { c.reporter.Run(gossip) })
 	background.Go(func() { c.sweeper.Run(ctx) })

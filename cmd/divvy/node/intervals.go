@@ -16,10 +16,10 @@ type intervalCache struct{ shortest atomic.Int64 }
 func (i *intervalCache) loadMin() time.Duration { return time.Duration(i.shortest.Load()) }
 
 // run updates the cache until ctx is done.
-func (i *intervalCache) run(ctx context.Context, listCensuses func() []status.Census) {
+func (i *intervalCache) run(ctx context.Context, listTargetSummaries func() []status.TargetSummary) {
 	for backoff.Sleep(ctx, 5*time.Second) {
 		var shortest time.Duration
-		for _, c := range listCensuses() {
+		for _, c := range listTargetSummaries() {
 			isShorter := shortest == 0 || c.Interval < shortest
 			if c.Clustered && c.Interval > 0 && isShorter {
 				shortest = c.Interval

@@ -53,24 +53,24 @@ func (inv *inventory) yieldSummaries(yield func(status.Target) bool) {
 	}
 }
 
-// listCensuses returns a summary of the targets of each component.
-func (inv *inventory) listCensuses() []status.Census {
-	var list []status.Census
+// listTargetSummaries returns a summary of the targets of each component.
+func (inv *inventory) listTargetSummaries() []status.TargetSummary {
+	var list []status.TargetSummary
 	for id, s := range inv.pipeline.ComponentsAs[component.Scraper]() {
-		census := s.Census()
-		census.Component = id
-		list = append(list, census)
+		targetSummary := s.TargetSummary()
+		targetSummary.Component = id
+		list = append(list, targetSummary)
 	}
 	return list
 }
 
-// listSharedCensuses returns the censuses of the components that share targets or logs,
+// listSharedTargetSummaries returns the summaries of the components that share targets or logs,
 // except where the lists differ by design.
-func (inv *inventory) listSharedCensuses() (list []status.Census) {
+func (inv *inventory) listSharedTargetSummaries() (list []status.TargetSummary) {
 	for id, l := range inv.pipeline.ComponentsAs[component.Lister]() {
-		if census := l.Census(); census.Clustered && !inv.hasPartialTargets(id) {
-			census.Component = id
-			list = append(list, census)
+		if targetSummary := l.TargetSummary(); targetSummary.Clustered && !inv.hasPartialTargets(id) {
+			targetSummary.Component = id
+			list = append(list, targetSummary)
 		}
 	}
 	return list
@@ -87,9 +87,9 @@ func (inv *inventory) listFingerprints() (sets []duplicates.Set) {
 // countSlots sums the slots of all components. Their metrics have the same counts, but gathering
 // all metrics is slow with thousands of files.
 func (inv *inventory) countSlots(l *report.Load) {
-	for _, census := range inv.listCensuses() {
-		l.SlotsServed += census.SlotsServed
-		l.SlotsMissed += census.SlotsMissed
+	for _, targetSummary := range inv.listTargetSummaries() {
+		l.SlotsServed += targetSummary.SlotsServed
+		l.SlotsMissed += targetSummary.SlotsMissed
 	}
 }
 

@@ -45,8 +45,8 @@ func (m *clusterMember) loadScale() (autoscale.Result, error) {
 
 // countListedTargets returns the number of targets that the components have discovered.
 func (inv *inventory) countListedTargets() (count int) {
-	for _, census := range inv.listCensuses() {
-		count += census.Count
+	for _, targetSummary := range inv.listTargetSummaries() {
+		count += targetSummary.Count
 	}
 	return count
 }

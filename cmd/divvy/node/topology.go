@@ -37,9 +37,9 @@ const minLinger = 15 * time.Second
 
 func (inv *inventory) computeLinger() time.Duration {
 	var longest time.Duration
-	for _, census := range inv.listCensuses() {
-		if inv.hasPartialTargets(census.Component) {
-			longest = max(longest, census.Interval)
+	for _, targetSummary := range inv.listTargetSummaries() {
+		if inv.hasPartialTargets(targetSummary.Component) {
+			longest = max(longest, targetSummary.Interval)
 		}
 	}
 	return minLinger + 2*longest
@@ -70,7 +70,7 @@ func (m *clusterMember) listUnlistedHosts() (hosts []string) {
 
 	for _, d := range m.inventory.pipeline.ComponentsAs[component.SharedDiscoverer]() {
 		for _, host := range d.SharingStatus().Unlisted {
-			hostOwner, ok := view.OwnerOf(owner.HostSpot(host), now)
+			hostOwner, ok := view.OwnerOf(owner.HostLocator(host), now)
 			if ok && hostOwner.Name == m.cfg.Node.Name && !hostOwner.Peer {
 				hosts = append(hosts, host)
 			}

@@ -104,9 +104,9 @@ type podLogs struct {
 	api            *rest.Config
 	standaloneView *cell.Cell[owner.View] // the View without clustering
 
-	mu     sync.Mutex
-	health component.Health // as last reported
-	census status.Census
+	mu            sync.Mutex
+	health        component.Health // as last reported
+	targetSummary status.TargetSummary
 }
 
 // applySettings adds the API configuration, View and lease to settings, then creates or updates the
@@ -125,7 +125,7 @@ func (p *podLogs) applySettings(client kubernetes.Client, clustered bool, settin
 	}
 
 	p.clustered.Store(clustered)
-	p.updateCensus(settings.List)
+	p.updateTargetSummary(settings.List)
 
 	settings.API = p.api
 	settings.View = p.standaloneView
@@ -159,25 +159,25 @@ func (p *podLogs) applySettings(client kubernetes.Client, clustered bool, settin
 	return err
 }
 
-func (p *podLogs) updateCensus(list *kubepods.List) {
+func (p *podLogs) updateTargetSummary(list *kubepods.List) {
 	digest := list.Digest()
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if digest != p.census.Digest || p.census.Changed.IsZero() {
-		p.census = status.Census{Component: p.env.ID, Count: list.Len(), Digest: digest, Changed: time.Now()}
+	if digest != p.targetSummary.Digest || p.targetSummary.Changed.IsZero() {
+		p.targetSummary = status.TargetSummary{Component: p.env.ID, Count: list.Len(), Digest: digest, Changed: time.Now()}
 	}
 }
 
-// Census summarises the list of logs: see component.Lister.
-func (p *podLogs) Census() status.Census {
+// TargetSummary summarises the list of logs: see component.Lister.
+func (p *podLogs) TargetSummary() status.TargetSummary {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	census := p.census
-	census.Clustered = p.clustered.Load()
-	return census
+	targetSummary := p.targetSummary
+	targetSummary.Clustered = p.clustered.Load()
+	return targetSummary
 }
 
 // Run reads logs until ctx is done.

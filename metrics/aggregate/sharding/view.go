@@ -120,14 +120,14 @@ func (ms *membership) updateOwners(now time.Time) {
 		ms.ownsAll = ms.ownsAll && s.isOwned
 		s.successor = nil
 		if s.isOwned {
-			if successor, ok := ms.view.Heir(s.key, now); ok {
+			if successor, ok := ms.view.Successor(s.key, now); ok {
 				s.successor = ms.findPeer(successor)
 			}
 		}
 	}
 
 	ms.viewUntil = math.MaxInt64
-	if changes := ms.view.Dates(now, now.AddDate(1, 0, 0)); len(changes) > 0 {
+	if changes := ms.view.EffectiveTimes(now, now.AddDate(1, 0, 0)); len(changes) > 0 {
 		ms.viewUntil = max(changes[0].UnixMilli(), ms.clock.now+1)
 	}
 }

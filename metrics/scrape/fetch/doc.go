@@ -19,7 +19,7 @@
 // the scrape.
 //
 // Invariant: Done is called once per Get, by a goroutine of the Loop, at the latest shortly after
-// the deadline; the callee owns the page until it calls Depot.Discard.
+// the deadline; the callee owns the page until it calls PagePool.Discard.
 //
 // Invariant: a connection is idle, or has exactly one request in flight.
 //

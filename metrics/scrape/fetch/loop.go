@@ -42,12 +42,12 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 type Loop struct {
 	handshakeTurn sync.Mutex // see awaitProcessor
 
-	depot   *Depot
-	dial    Dial
-	onIdle  func() // called by run when all responses have been delivered
-	poll    poller
-	running supervise.Group // of run
-	dials   supervise.Group // goroutines that connect
+	pagePool *PagePool
+	dial     Dial
+	onIdle   func() // called by run when all responses have been delivered
+	poll     poller
+	running  supervise.Group // of run
+	dials    supervise.Group // goroutines that connect
 
 	mu      sync.Mutex // guards the fields below
 	started bool       // run has been started
@@ -95,11 +95,11 @@ type conn struct {
 	chunk      http1.Chunks
 }
 
-// New returns a Loop that uses buffers from depot. Its goroutine starts with the first connection,
+// New returns a Loop that uses buffers from pool. Its goroutine starts with the first connection,
 // and calls onIdle whenever it has delivered the last outstanding response.
-func New(depot *Depot, dial Dial, onIdle func()) *Loop {
+func New(pagePool *PagePool, dial Dial, onIdle func()) *Loop {
 	return &Loop{
-		depot:     depot,
+		pagePool:  pagePool,
 		dial:      dial,
 		onIdle:    onIdle,
 		idle:      map[destination][]*conn{},
@@ -330,7 +330,7 @@ func (l *Loop) removeConn(c *conn) {
 		l.decrementInFlight(c.r)
 	}
 
-	l.depot.Discard(Page{buffer: c.buffer})
+	l.pagePool.Discard(Page{buffer: c.buffer})
 	l.poll.removeDescriptor(c.fd)
 	delete(l.open, int32(c.fd))
 	*c = conn{fd: -1}

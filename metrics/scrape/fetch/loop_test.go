@@ -42,7 +42,7 @@ func newTestLoop(t *testing.T, scheme string, serve http.HandlerFunc) *testLoop 
 		g.tls = cert.NewClientConfig()
 	}
 	g.addr = srv.Listener.Addr().String()
-	g.Loop = New(NewDepot(), (&net.Dialer{}).DialContext, func() { g.idleCalls.Add(1) })
+	g.Loop = New(NewPagePool(), (&net.Dialer{}).DialContext, func() { g.idleCalls.Add(1) })
 	t.Cleanup(func() { g.Close(); srv.Close() })
 	return g
 }
@@ -55,7 +55,7 @@ func (l *testLoop) get(uri string, timeout time.Duration, limit int64) (body str
 		Deadline: time.Now().Add(timeout), Limit: limit,
 		Done: func(pg Page, e error) {
 			body, err = string(pg.Body), e
-			l.depot.Discard(pg)
+			l.pagePool.Discard(pg)
 			close(done)
 		},
 	})
@@ -103,7 +103,7 @@ func TestTheTimeoutOfABusyLoopStartsWithTheRequest(t *testing.T) {
 		g.Get(&Request{
 			TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(time.Minute), Limit: 1 << 20,
 			Done: func(pg Page, _ error) {
-				g.depot.Discard(pg)
+				g.pagePool.Discard(pg)
 				close(isBusy)
 				<-time.After(timeout + timeout/2)
 			},
@@ -133,7 +133,7 @@ func TestSlowTargetsAreNotPolledEarly(t *testing.T) {
 					TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
 					Done: func(pg Page, _ error) {
 						result <- g.hasFastTargets()
-						g.depot.Discard(pg)
+						g.pagePool.Discard(pg)
 					},
 				})
 				return <-result
@@ -256,7 +256,7 @@ func TestPagesReportWaitTime(t *testing.T) {
 						t.Errorf("came %s before it was sent: %v", time.Duration(sent.Load()-arrived), err)
 					}
 					waited += pg.Waited
-					g.depot.Discard(pg)
+					g.pagePool.Discard(pg)
 					close(done)
 				},
 			})
@@ -286,7 +286,7 @@ func TestTimelyResponseSucceedsWhenReadLate(t *testing.T) {
 		request := func(uri string, done func(error)) {
 			g.Get(&Request{
 				TLS: g.tls, Addr: g.addr, Host: g.addr, URI: uri, Deadline: deadline, Limit: 1 << 20, Size: 2,
-				Done: func(pg Page, err error) { g.depot.Discard(pg); done(err) },
+				Done: func(pg Page, err error) { g.pagePool.Discard(pg); done(err) },
 			})
 		}
 		request("/late", func(err error) { late <- err })
@@ -335,7 +335,7 @@ func TestStalledLargeBodiesDelayNoOther(t *testing.T) {
 func TestDialErrorsAndNonSocketConnections(t *testing.T) {
 	f := func(dial Dial, want error) {
 		t.Helper()
-		l := New(NewDepot(), dial, func() {})
+		l := New(NewPagePool(), dial, func() {})
 		g := &testLoop{Loop: l, addr: "a:1"}
 		if _, err := g.get("/", 10*time.Second, 1); !errors.Is(err, want) {
 			t.Errorf("%v; want %v", err, want)

@@ -88,14 +88,14 @@ func (e unansweredError) Unwrap() []error { return []error{e.cause, errServerClo
 // ensureBufferSpace allocates or grows the buffer of c for the next read.
 func (l *Loop) ensureBufferSpace(c *conn) error {
 	if c.buf == nil {
-		c.buffer = l.depot.newBuffer(c.r)
+		c.buffer = l.pagePool.newBuffer(c.r)
 	}
 
 	var end int64
 	if c.bodyStart > 0 && c.head.Length > 0 {
 		end = int64(c.bodyStart) + min(c.head.Length, c.r.Limit)
 	}
-	return l.depot.growBuffer(&c.buffer, c.chooseSize(end), c.r)
+	return l.pagePool.growBuffer(&c.buffer, c.chooseSize(end), c.r)
 }
 
 // parseResponse parses the data received so far, and reports whether the response is complete.
@@ -194,7 +194,7 @@ func (l *Loop) deliverResponse(c *conn) {
 		err = NewStatusError(h.Status, pg.Body)
 	}
 	if err != nil {
-		l.depot.Discard(pg)
+		l.pagePool.Discard(pg)
 		pg = Page{}
 	}
 	r.Done(pg, err)

@@ -43,7 +43,7 @@ func TestRecordsMayArriveInPieces(t *testing.T) {
 		page := strings.Repeat("0123456789", 5000)
 		srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) }))
 		srv.Listener = choppingListener{srv.Listener}
-		g := &testLoop{Loop: New(NewDepot(), (&net.Dialer{}).DialContext, func() {}), addr: srv.Listener.Addr().String()}
+		g := &testLoop{Loop: New(NewPagePool(), (&net.Dialer{}).DialContext, func() {}), addr: srv.Listener.Addr().String()}
 		g.tls = testcert.New("a").Start(srv, "https").NewClientConfig()
 		g.tls.MaxVersion = version
 		for range 3 {

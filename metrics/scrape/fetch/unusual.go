@@ -63,7 +63,7 @@ func (l *Loop) readUnusual(s socket, head []byte, r *Request) (Page, error) {
 
 	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
 	defer cancel()
-	pg, err := l.depot.ReadPage(ctx, resp.Body, resp.ContentLength, r)
+	pg, err := l.pagePool.ReadPage(ctx, resp.Body, resp.ContentLength, r)
 	pg.Encoding = EncodingOf(resp.Header.Get("Content-Encoding"))
 	pg.ContentType = resp.Header.Get("Content-Type")
 	pg.Unusual = true

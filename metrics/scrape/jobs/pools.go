@@ -27,13 +27,13 @@ type Pools struct {
 	jobs     *cell.Cell[[]*Job] // nil: there was no list yet
 	updateMu sync.Mutex         // held while pools are made or changed
 
-	mu      sync.Mutex
-	env     scrape.Config // its fields from Self on, for all pools
-	sink    telemetry.Sink
-	pools   map[string]*jobPool // by the name of the job
-	errs    map[string]error    // by the name of the job
-	census  status.Census
-	applied bool // a list of jobs has been applied
+	mu            sync.Mutex
+	env           scrape.Config // its fields from Self on, for all pools
+	sink          telemetry.Sink
+	pools         map[string]*jobPool // by the name of the job
+	errs          map[string]error    // by the name of the job
+	targetSummary status.TargetSummary
+	applied       bool // a list of jobs has been applied
 }
 
 // A jobPool is the scrape pool and the relabelling rules of a job that has targets.
@@ -165,7 +165,7 @@ func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 		}
 	}
 
-	p.updateCensus(wanted)
+	p.updateTargetSummary(wanted)
 }
 
 // applyJob creates or updates the pool of a job. An error means that the settings are invalid; the
@@ -285,11 +285,11 @@ func (p *Pools) setJobError(job string, err error) {
 	p.errs[job] = err
 }
 
-// updateCensus recomputes the census, and deletes the errors of removed jobs.
-func (p *Pools) updateCensus(wanted map[string]bool) {
-	c := status.Census{}
+// updateTargetSummary recomputes the summary, and deletes the errors of removed jobs.
+func (p *Pools) updateTargetSummary(wanted map[string]bool) {
+	c := status.TargetSummary{}
 	for _, pool := range p.listPools() {
-		one := pool.Census()
+		one := pool.TargetSummary()
 		c.Count += one.Count
 		c.Digest += one.Digest
 
@@ -301,11 +301,11 @@ func (p *Pools) updateCensus(wanted map[string]bool) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.Changed = p.census.Changed
-	if c.Digest != p.census.Digest || c.Changed.IsZero() {
+	c.Changed = p.targetSummary.Changed
+	if c.Digest != p.targetSummary.Digest || c.Changed.IsZero() {
 		c.Changed = time.Now()
 	}
-	p.census = c
+	p.targetSummary = c
 	p.applied = true
 
 	maps.DeleteFunc(p.errs, func(job string, _ error) bool { return !wanted[job] })

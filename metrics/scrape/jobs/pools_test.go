@@ -212,15 +212,15 @@ func TestChangesTouchTheirOwnJob(t *testing.T) {
 func TestStatusCoversAllJobs(t *testing.T) {
 	runCluster(t, []*Job{makeJob("a", defaultSettings(), 0, 1), makeJob("b", defaultSettings(), 2)}, func(c *testCluster) {
 		p := c.node("a").pools
-		list, census := p.Targets(), p.Census()
-		if len(list) != 3 || census.Count != 3 || census.Interval != interval || !p.Applied() {
-			t.Fatalf("targets %v, census %+v", list, census)
+		list, targetSummary := p.Targets(), p.TargetSummary()
+		if len(list) != 3 || targetSummary.Count != 3 || targetSummary.Interval != interval || !p.Applied() {
+			t.Fatalf("targets %v, census %+v", list, targetSummary)
 		}
 		var digest owner.SetDigest
 		for _, x := range list {
 			digest = digest.Add(x.Key)
 		}
-		if digest != census.Digest {
+		if digest != targetSummary.Digest {
 			t.Error("the census has another digest")
 		}
 		key := list[2].Key

@@ -78,10 +78,10 @@ func (p *Pools) Costs() (costs []status.Cost) {
 	return costs
 }
 
-// Census returns a summary of all targets: see scrape.Pool.Census.
-func (p *Pools) Census() status.Census {
+// TargetSummary returns a summary of all targets: see scrape.Pool.TargetSummary.
+func (p *Pools) TargetSummary() status.TargetSummary {
 	p.mu.Lock()
-	c := p.census
+	c := p.targetSummary
 	p.mu.Unlock()
 
 	c.SlotsServed, c.SlotsMissed = p.commons.Slots()

@@ -11,7 +11,7 @@ import (
 )
 
 // randomPlacedView returns a View in which members, loans, rules and the quorum change within a minute.
-func randomPlacedView(rnd *rand.Rand, spots []Spot) View {
+func randomPlacedView(rnd *rand.Rand, locators []Locator) View {
 	at := func() time.Time { return time.Unix(int64(rnd.IntN(60)), 0) }
 	members := placeMembers(1+rnd.IntN(20), Locality(rnd.IntN(3)))
 	sharing := []Period{{}, {From: time.Unix(0, 0)}}[rnd.IntN(2)]
@@ -47,40 +47,40 @@ func randomPlacedView(rnd *rand.Rand, spots []Spot) View {
 	var loans []Loan
 	for range rnd.IntN(20) {
 		loans = append(loans, Loan{
-			At:     spots[rnd.IntN(len(spots))].Fetch,
+			At:     locators[rnd.IntN(len(locators))].Fetch,
 			Holder: members[rnd.IntN(len(members))].Name,
 			From:   at(),
 			Until:  at(),
 			Zone:   []string{"", "z0", "z1"}[rnd.IntN(3)],
 		})
 	}
-	return NewView(members...).WithLoans(loans).WithQuorum(Quorum{Size: rnd.IntN(8), Patience: 20 * time.Second})
+	return NewView(members...).WithLoans(loans).WithQuorum(Quorum{Size: rnd.IntN(8), Timeout: 20 * time.Second})
 }
 
-func TestOwnerAndSuccessorChangeOnlyAtTheDatesOfTheirSpot(t *testing.T) {
-	spots, topology := placePods(1)
-	spots = spots[:40]
-	for i := range spots {
-		spots[i].Fetch = StringKey(fmt.Sprint("fetch", i))
-		spots[i].Foreign = StringKey(fmt.Sprint("foreign", i))
+func TestOwnerAndSuccessorChangeOnlyAtTheDatesOfTheirLocator(t *testing.T) {
+	locators, topology := placePods(1)
+	locators = locators[:40]
+	for i := range locators {
+		locators[i].Fetch = StringKey(fmt.Sprint("fetch", i))
+		locators[i].Foreign = StringKey(fmt.Sprint("foreign", i))
 		if i >= 30 {
-			spots[i].Place = Place{}
+			locators[i].Place = Place{}
 		}
 	}
 
 	from, to := time.Unix(5, 0), time.Unix(50, 0)
 	for seed := range uint64(testenv.Pick(150, 5000)) {
-		v := randomPlacedView(rand.New(rand.NewPCG(seed, 2)), spots).WithTopology(topology)
-		datesOf := v.DatesBySpot(from, to)
-		findBoth := func(s Spot, at time.Time) [2]Member {
+		v := randomPlacedView(rand.New(rand.NewPCG(seed, 2)), locators).WithTopology(topology)
+		datesOf := v.EffectiveTimesByLocator(from, to)
+		findBoth := func(s Locator, at time.Time) [2]Member {
 			first, _ := v.OwnerOf(s, at)
-			second, _ := v.HeirOf(s, at)
+			second, _ := v.SuccessorOf(s, at)
 			return [2]Member{first, second}
 		}
 
-		for i, s := range spots {
+		for i, s := range locators {
 			dates := datesOf(s)
-			for _, at := range v.Dates(from, to) {
+			for _, at := range v.EffectiveTimes(from, to) {
 				_, isListed := slices.BinarySearchFunc(dates, at, time.Time.Compare)
 				if !isListed && findBoth(s, at.Add(-1)) != findBoth(s, at) {
 					t.Fatalf("seed %d: target %d moves at %s, which is not in %v", seed, i, at, dates)
@@ -90,7 +90,7 @@ func TestOwnerAndSuccessorChangeOnlyAtTheDatesOfTheirSpot(t *testing.T) {
 	}
 }
 
-func TestDatesOfASpotDoNotGrowWithTheCluster(t *testing.T) {
+func TestDatesOfALocatorDoNotGrowWithTheCluster(t *testing.T) {
 	f := func(nodes int, l Locality) {
 		t.Helper()
 		members := placeMembers(nodes, l)
@@ -98,16 +98,16 @@ func TestDatesOfASpotDoNotGrowWithTheCluster(t *testing.T) {
 			members[i].Until = placedAt.Add(time.Duration(1+i) * time.Millisecond)
 		}
 
-		spots, topology := placePods(1)
-		datesOf := NewView(members...).WithTopology(topology).DatesBySpot(placedAt, placedAt.Add(time.Hour))
+		locators, topology := placePods(1)
+		datesOf := NewView(members...).WithTopology(topology).EffectiveTimesByLocator(placedAt, placedAt.Add(time.Hour))
 		total := 0
-		for _, s := range spots {
+		for _, s := range locators {
 			total += len(datesOf(s))
 		}
 
 		// A target depends on the node on its host and on two in the ring, and a tenth of them leave.
-		if total > len(spots)/2 {
-			t.Errorf("%d nodes, locality %s: %d dates for %d targets", nodes, l, total, len(spots))
+		if total > len(locators)/2 {
+			t.Errorf("%d nodes, locality %s: %d dates for %d targets", nodes, l, total, len(locators))
 		}
 	}
 	f(100, LocalityHost)

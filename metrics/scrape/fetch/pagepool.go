@@ -12,13 +12,13 @@ import (
 // has arrived.
 const LargeBytes = 4 << 20
 
-// A Depot is a pool of page buffers. It is safe for concurrent use.
-type Depot struct {
+// A PagePool is a pool of page buffers. It is safe for concurrent use.
+type PagePool struct {
 	Buffers
 }
 
-// NewDepot returns a depot without buffers.
-func NewDepot() *Depot { return &Depot{} }
+// NewPagePool returns a pool without buffers.
+func NewPagePool() *PagePool { return &PagePool{} }
 
 // A buffer holds the response to one request.
 type buffer struct {
@@ -27,7 +27,7 @@ type buffer struct {
 }
 
 // newBuffer returns a buffer for the expected size. A small one is not worth a reservation.
-func (d *Depot) newBuffer(r *Request) buffer {
+func (d *PagePool) newBuffer(r *Request) buffer {
 	b := buffer{buf: d.Get(r.Size + headroomBytes), reserved: r.Memory.ReserveForScrape()}
 	if cap(b.buf) > 1<<maxClass {
 		b.reserved.Force(cap(b.buf))
@@ -36,7 +36,7 @@ func (d *Depot) newBuffer(r *Request) buffer {
 }
 
 // growBuffer grows b to size bytes. A body that has hardly grown is always admitted.
-func (d *Depot) growBuffer(b *buffer, size int, r *Request) error {
+func (d *PagePool) growBuffer(b *buffer, size int, r *Request) error {
 	if size <= cap(b.buf) {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (b *buffer) chooseSize(end int64) int {
 
 // ReadPage reads a body with the announced length, which may be negative. Of r it uses Size, Limit
 // and Memory. The caller sets the Encoding and the ContentType.
-func (d *Depot) ReadPage(_ context.Context, body io.Reader, length int64, r *Request) (Page, error) {
+func (d *PagePool) ReadPage(_ context.Context, body io.Reader, length int64, r *Request) (Page, error) {
 	b := d.newBuffer(r)
 	end := min(length, r.Limit) + 1
 
@@ -89,7 +89,7 @@ func (d *Depot) ReadPage(_ context.Context, body io.Reader, length int64, r *Req
 }
 
 // Discard releases the memory of a page.
-func (d *Depot) Discard(pg Page) {
+func (d *PagePool) Discard(pg Page) {
 	d.Put(pg.buf)
 	pg.reserved.Release()
 }

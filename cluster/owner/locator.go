@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// A Spot has the keys by which a target may be placed on the ring. The members that serve at an
+// A Locator has the keys by which a target may be placed on the ring. The members that serve at an
 // instant decide which key applies, so all nodes switch at the effective time of a join or leave.
-type Spot struct {
+type Locator struct {
 	Key     Key // the identity, which also gives the phase
 	Foreign Key // by which Alloy places it; zero: by Key
 	Fetch   Key // the hash of its URL or container, independent of other labels; zero: none
@@ -43,7 +43,7 @@ func isURLLabel(name string) bool {
 	return strings.HasPrefix(name, model.ParamLabelPrefix) || strings.HasPrefix(name, "__profile_path")
 }
 
-// UsesFetchKeys reports whether all members that serve at t support Spot.Fetch.
+// UsesFetchKeys reports whether all members that serve at t support Locator.Fetch.
 func (v View) UsesFetchKeys(t time.Time) bool {
 	for _, i := range v.older {
 		if v.members[i].Serves(t) {
@@ -54,7 +54,7 @@ func (v View) UsesFetchKeys(t time.Time) bool {
 }
 
 // Locate returns the key that places a target on the ring at t.
-func (v View) Locate(s Spot, t time.Time) Key {
+func (v View) Locate(s Locator, t time.Time) Key {
 	if s.Place != (Place{}) && v.SharesDiscovery(t) {
 		if l := s.Place.Location(); l.IsPod {
 			return HostKey(l.Host)
@@ -69,14 +69,14 @@ func (v View) Locate(s Spot, t time.Time) Key {
 
 // OwnerOf is like Owner, for a target with several keys and a place. Depending on the Locality, a
 // member on its host comes first, and then the ring is limited to the members in its zone.
-func (v View) OwnerOf(s Spot, t time.Time) (Member, bool) {
-	m, at := v.findOwner(v.resolveSpot(s, t), t, "")
+func (v View) OwnerOf(s Locator, t time.Time) (Member, bool) {
+	m, at := v.findOwner(v.resolveLocator(s, t), t, "")
 	return m, at != noOwner
 }
 
-// HeirOf is like Heir, for a target with several keys and a place.
-func (v View) HeirOf(s Spot, t time.Time) (Member, bool) {
-	p := v.resolveSpot(s, t)
+// SuccessorOf is like Successor, for a target with several keys and a place.
+func (v View) SuccessorOf(s Locator, t time.Time) (Member, bool) {
+	p := v.resolveLocator(s, t)
 	m, at := v.findOwner(p, t, "")
 	if at != noOwner {
 		m, at = v.findOwner(p, t, m.Name)
@@ -94,8 +94,8 @@ type Assignment struct {
 }
 
 // Assign returns why a target has its owner at t, or false if it has none.
-func (v View) Assign(s Spot, t time.Time) (Assignment, bool) {
-	p := v.resolveSpot(s, t)
+func (v View) Assign(s Locator, t time.Time) (Assignment, bool) {
+	p := v.resolveLocator(s, t)
 	m, at := v.findOwner(p, t, "")
 
 	a := Assignment{Owner: m, Key: p.key, IsByHost: at == byHost, Token: Token{Zone: p.zone}}

@@ -30,7 +30,7 @@ func TestLocateUsesTheKeyThatAllServingMembersKnow(t *testing.T) {
 		Member{Name: "old", Until: at(20)}, Member{Name: "old", From: at(30)},
 	)
 	for s, want := range map[int64]Key{9: 2, 10: 1, 19: 1, 20: 3, 29: 3, 30: 1} {
-		if got := view.Locate(Spot{Key: 1, Foreign: 2, Fetch: 3}, at(s)); got != want {
+		if got := view.Locate(Locator{Key: 1, Foreign: 2, Fetch: 3}, at(s)); got != want {
 			t.Errorf("at %d: key %d, want %d", s, got, want)
 		}
 	}

@@ -12,16 +12,16 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Census returns a summary of the target set: see component.Scraper.
-func (s *prometheusScrape) Census() status.Census {
-	census := s.pool.Census()
+// TargetSummary returns a summary of the target set: see component.Scraper.
+func (s *prometheusScrape) TargetSummary() status.TargetSummary {
+	targetSummary := s.pool.TargetSummary()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	census.Component = s.env.ID
-	census.Clustered = s.clustered
-	return census
+	targetSummary.Component = s.env.ID
+	targetSummary.Clustered = s.clustered
+	return targetSummary
 }
 
 // Costs returns the cost of each target: see component.Weigher.

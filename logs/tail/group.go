@@ -8,18 +8,18 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A Circle connects the Tailers of a process. One may follow app.log while another decompresses
+// A PositionGroup connects the Tailers of a process. One may follow app.log while another decompresses
 // its rotated files. If both have the same sinks, the second continues at the position of the
-// first. The zero Circle is ready; nil has no members.
-type Circle struct {
+// first. The zero PositionGroup is ready; nil has no members.
+type PositionGroup struct {
 	mu      sync.Mutex
-	members []*circleMember // the running Tailers
+	members []*groupMember // the running Tailers
 }
 
-// A circleMember is the view of a Tailer that the other members of its Circle use.
-type circleMember struct {
-	circle *Circle // may be nil
-	inbox  *inbox
+// A groupMember is the view of a Tailer that the other members of its PositionGroup use.
+type groupMember struct {
+	positionGroup *PositionGroup // may be nil
+	inbox         *inbox
 
 	filesMu *sync.Mutex // guards the parts below
 	opener  *fileOpener
@@ -33,7 +33,7 @@ type circleMember struct {
 // startupDelay is how long a Tailer waits for the other members to start.
 const startupDelay = time.Second
 
-func (c *Circle) join(m *circleMember) {
+func (c *PositionGroup) join(m *groupMember) {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -41,18 +41,18 @@ func (c *Circle) join(m *circleMember) {
 	}
 }
 
-func (c *Circle) leave(m *circleMember) {
+func (c *PositionGroup) leave(m *groupMember) {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.members = slices.DeleteFunc(c.members, func(o *circleMember) bool { return o == m })
+		c.members = slices.DeleteFunc(c.members, func(o *groupMember) bool { return o == m })
 	}
 }
 
 // findPosition copies the position that another member has for the content of f to the store of m.
 // wait is true if a member is still reading that content, or is busy.
-func (m *circleMember) findPosition(f *file, now time.Time) (own *position, wait bool) {
-	c := m.circle
+func (m *groupMember) findPosition(f *file, now time.Time) (own *position, wait bool) {
+	c := m.positionGroup
 	if c == nil || f.size == 0 {
 		return nil, false
 	}
@@ -84,7 +84,7 @@ func (m *circleMember) findPosition(f *file, now time.Time) (own *position, wait
 }
 
 // copyPosition adds a position for f that continues p, the position of another member.
-func (m *circleMember) copyPosition(p *position, f *file) *position {
+func (m *groupMember) copyPosition(p *position, f *file) *position {
 	own := m.store.add(f.id, f.log.path, p.at)
 	own.originID = p.originID
 	own.off = p.off
@@ -97,7 +97,7 @@ func (m *circleMember) copyPosition(p *position, f *file) *position {
 
 // lookUpContent returns a copy of the position for a file of another Tailer. The caller holds that
 // Tailer's lock, so waiting for this one's could deadlock.
-func (m *circleMember) lookUpContent(f *file, sink logs.Sink, now time.Time) (found *position, wait bool) {
+func (m *groupMember) lookUpContent(f *file, sink logs.Sink, now time.Time) (found *position, wait bool) {
 	if !logs.SameSinks(m.inbox.loadSink(), sink) {
 		return nil, false
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Book lists the target keys of one component with their owners, for a group of nodes that have
+// An OwnerTable lists the target keys of one component with their owners, for a group of nodes that have
 // the same targets and the same View.
-type Book struct {
+type OwnerTable struct {
 	Nodes []string // the nodes that have these keys
 
 	clustered bool
@@ -23,17 +23,17 @@ type Book struct {
 }
 
 // ownerAt returns the owner of the i-th key.
-func (b *Book) ownerAt(i int) string { return b.names[b.owners[i]] }
+func (b *OwnerTable) ownerAt(i int) string { return b.names[b.owners[i]] }
 
-// NewBook returns an empty Book for one node. clustered is true if the node shares its targets with
+// NewOwnerTable returns an empty OwnerTable for one node. clustered is true if the node shares its targets with
 // its peers.
-func NewBook(node string, clustered bool) Book {
-	return Book{Nodes: []string{node}, clustered: clustered, names: []string{""}}
+func NewOwnerTable(node string, clustered bool) OwnerTable {
+	return OwnerTable{Nodes: []string{node}, clustered: clustered, names: []string{""}}
 }
 
 // Add adds a key with its owner, which is "" for an unowned key. Keys must be added in ascending
 // order.
-func (b *Book) Add(key owner.Key, owner string) {
+func (b *OwnerTable) Add(key owner.Key, owner string) {
 	n := slices.Index(b.names, owner)
 	if n < 0 {
 		n = len(b.names)
@@ -45,10 +45,10 @@ func (b *Book) Add(key owner.Key, owner string) {
 }
 
 // Keys returns the keys, ascending.
-func (b *Book) Keys() []owner.Key { return b.keys }
+func (b *OwnerTable) Keys() []owner.Key { return b.keys }
 
-// bookJSON is the wire format of a Book. Keys are 8 bytes each and owners 2, big-endian.
-type bookJSON struct {
+// ownerTableJSON is the wire format of an OwnerTable. Keys are 8 bytes each and owners 2, big-endian.
+type ownerTableJSON struct {
 	Clustered bool     `json:"clustered"`
 	Keys      []byte   `json:"keys"`
 	Owners    []byte   `json:"owners"`
@@ -56,8 +56,8 @@ type bookJSON struct {
 }
 
 // MarshalJSON encodes b without Nodes, which the receiver fills in.
-func (b Book) MarshalJSON() ([]byte, error) {
-	out := bookJSON{Clustered: b.clustered, Names: b.names, Keys: AppendKeys(nil, b.keys)}
+func (b OwnerTable) MarshalJSON() ([]byte, error) {
+	out := ownerTableJSON{Clustered: b.clustered, Names: b.names, Keys: AppendKeys(nil, b.keys)}
 	for _, n := range b.owners {
 		out.Owners = binary.BigEndian.AppendUint16(out.Owners, n)
 	}
@@ -65,8 +65,8 @@ func (b Book) MarshalJSON() ([]byte, error) {
 }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
-func (b *Book) UnmarshalJSON(text []byte) error {
-	var in bookJSON
+func (b *OwnerTable) UnmarshalJSON(text []byte) error {
+	var in ownerTableJSON
 	if err := json.Unmarshal(text, &in); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (b *Book) UnmarshalJSON(text []byte) error {
 		}
 	}
 
-	*b = Book{clustered: in.Clustered, keys: keys, owners: owners, names: in.Names}
+	*b = OwnerTable{clustered: in.Clustered, keys: keys, owners: owners, names: in.Names}
 	return nil
 }
 

@@ -8,21 +8,21 @@ import (
 // tokensPerLookup is about how many tokens can be visited for the cost of one OwnerOf.
 const tokensPerLookup = 4
 
-// DatesBySpot returns a function that narrows Dates(from, to) to one target. Its result has all
-// times at which OwnerOf or HeirOf changes for that target, in order, and may have others. The
+// EffectiveTimesByLocator returns a function that narrows EffectiveTimes(from, to) to one target. Its result has all
+// times at which OwnerOf or SuccessorOf changes for that target, in order, and may have others. The
 // caller must not modify it.
 //
 // A rollout has an effective time for each node, but each target depends on only a few nodes.
 // Checking all targets at all these times would be quadratic in the size of the cluster.
-func (v View) DatesBySpot(from, to time.Time) func(Spot) []time.Time {
-	all := v.Dates(from, to)
+func (v View) EffectiveTimesByLocator(from, to time.Time) func(Locator) []time.Time {
+	all := v.EffectiveTimes(from, to)
 	if len(all) == 0 || len(v.members) == 0 || !v.keepsRules(from, all) {
-		return func(Spot) []time.Time { return all }
+		return func(Locator) []time.Time { return all }
 	}
 
-	return func(s Spot) []time.Time {
+	return func(s Locator) []time.Time {
 		dates := dateCollector{from: from, to: to}
-		isComplete := v.collectDates(&dates, v.resolveSpot(s, from), tokensPerLookup*len(all))
+		isComplete := v.collectDates(&dates, v.resolveLocator(s, from), tokensPerLookup*len(all))
 		if !isComplete {
 			return all
 		}

@@ -18,8 +18,8 @@ func TestArchiveResumesAtPositionOfAnotherTailer(t *testing.T) {
 				archives.sink = live.sink
 				archives.birthTimes = live.birthTimes
 				archives.selectFiles("app.log.1.gz", "app.log.2.gz")
-				live.circle = &Circle{}
-				archives.circle = live.circle
+				live.positionGroup = &PositionGroup{}
+				archives.positionGroup = live.positionGroup
 				both := func(do func(*fixture)) {
 					archives.clock = live.clock
 					do(archives)
@@ -71,8 +71,8 @@ func TestTailersWithDifferentSinksReadIndependently(t *testing.T) {
 		other := newFixture(t, Settings{Format: "gz"}, names...)
 		other.dir = live.dir
 		other.selectFiles(names...)
-		live.circle = &Circle{}
-		other.circle = live.circle
+		live.positionGroup = &PositionGroup{}
+		other.positionGroup = live.positionGroup
 		live.restart()
 		other.restart()
 		if len(names) > 1 {

@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A census summarises the targets of a pool. It is guarded by Pool.mu.
-type census struct {
+// A targetSummary summarises the targets of a pool. It is guarded by Pool.mu.
+type targetSummary struct {
 	count    int             // of the targets that nodes can share
 	digest   owner.SetDigest // of their keys
 	interval time.Duration   // the shortest
@@ -19,9 +19,9 @@ type census struct {
 	isPartial bool // some come from shared discovery
 }
 
-// update recomputes the census from a list.
-func (c *census) update(list *targetList, now time.Time) {
-	next := census{changed: c.changed}
+// update recomputes the summary from a list.
+func (c *targetSummary) update(list *targetList, now time.Time) {
+	next := targetSummary{changed: c.changed}
 	for _, e := range list.entries {
 		if e.isLocal {
 			continue
@@ -42,15 +42,15 @@ func (c *census) update(list *targetList, now time.Time) {
 	*c = next
 }
 
-// Census returns a cached summary of the targets that nodes can share. The caller sets Component
+// TargetSummary returns a cached summary of the targets that nodes can share. The caller sets Component
 // and Clustered.
-func (p *Pool) Census() status.Census {
+func (p *Pool) TargetSummary() status.TargetSummary {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	c := p.inventory.census
+	c := p.inventory.targetSummary
 	served, missed := p.commons.Slots()
-	return status.Census{
+	return status.TargetSummary{
 		Count:       c.count,
 		Digest:      c.digest,
 		Interval:    c.interval,
@@ -72,7 +72,7 @@ func (p *Pool) countOwned() float64 {
 	now := time.Now().Round(0)
 	n := 0
 	for _, e := range l.entries {
-		m, ok := view.OwnerOf(e.spot(), now)
+		m, ok := view.OwnerOf(e.locator(), now)
 		isOwner := ok && isSelf(m, self)
 		if e.isLocal || isOwner {
 			n++
@@ -90,11 +90,11 @@ func (p *Pool) sharedSlotRate() (perSecond float64) {
 
 	view := p.set.cfg.View.Load()
 	now := time.Now().Round(0)
-	mayBePartial := p.inventory.census.isPartial && view.SharesDiscovery(now)
+	mayBePartial := p.inventory.targetSummary.isPartial && view.SharesDiscovery(now)
 	if view.Size(now) < 2 || mayBePartial {
 		return 0
 	}
-	return p.inventory.census.slotRate
+	return p.inventory.targetSummary.slotRate
 }
 
 // Origins returns the labels from SetTargets of the wanted targets, by key, with secrets redacted.
