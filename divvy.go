@@ -1,5 +1,6 @@
 // Package divvy runs the telemetry collector divvy with the component types of your choice.
-// docs/builds.md shows how to build such a program.
+// docs/builds.md shows how to build such a program, and lists the stable Go names. All other names
+// of this module may change in any release.
 package divvy
 
 import (

@@ -35,7 +35,7 @@ var sourceTypes = map[string]string{
 }
 
 // countedElsewhere are the components that need a server or scrape continuously. The tests of
-// components/loki/extra and of the packages that scrape check their counts. k8sattributes is counted by
+// components/loki and of the packages that scrape check their counts. k8sattributes is counted by
 // the code that all processors share.
 var countedElsewhere = []string{
 	"prometheus.scrape", "prometheus.operator.", "pyroscope.scrape", "otelcol.processor.k8sattributes",
