@@ -1,38 +1,18 @@
-// Package otel runs components of the OpenTelemetry Collector. It is independent of the
-// configuration language.
+// Package otel is the path on which data passes between components of the OpenTelemetry Collector.
+// It is independent of the configuration language. Package runner runs the components, and package
+// store queues their data on disk:
 //
-//	receiver ─► Outlet ─► Gate ─► processor ─► Outlet ─► Gate ─► Store: write, then acknowledge
+//	receiver ─► Outlet ─► Gate ─► processor ─► Outlet ─► Gate ─► store.Store: write, then acknowledge
 //	                                                               └► deliver ─► Gate ─► exporter
 //
-// The package has three jobs. The files of each have a common prefix, and build on packages below
-// internal/otel:
+// A component receives data through its [Gate], and sends data through its [Outlet]. The [Input]
+// behind a Gate and the targets of an Outlet can be replaced while data flows. Data passes in the
+// goroutine of the sender, and a request stays encoded until a component needs its content: see
+// [Forwarder].
 //
-//	job                          files         types                 internal packages
-//	connect components           connect_*.go  Input, Gate, Outlet   connect
-//	run and replace components   run_*.go      Runner, Extension     lifecycle, instrument
-//	queue their data on disk     queue_*.go    Store, Journal        backlog, journal, record
-//
-// The receivers [OTLP] and [FluentForward] are implemented in otel/receivers/intake.
-//
-// # Connecting
-//
-// A component receives data through its [Gate], and sends data through its [Outlet]. The targets of
-// an Outlet can change without a restart of the component.
+// The Gate and the Outlet also count the items of a component, and show them for live debugging.
+// Its [Role] explains the difference between the two counts.
 //
 // Invariant: a component receives no data before it has started, or once it is stopping. Early
 // calls wait at the Gate.
-//
-// # Running
-//
-// A [Runner] runs one component, and replaces it when its [Blueprint] changes. A component that
-// others send to keeps running until the new one has started. So does a receiver whose factory is
-// servers.Overlapping; other receivers stop first. The Runner keeps the sockets open in between.
-//
-// # Queueing
-//
-// Where possible, components hold no data only in memory: a [Batch] fills in the [Store] of an
-// exporter, and a [Journal] has a copy of the spans in a sampler.
-//
-// Invariant: data that a Store has accepted survives kill -9, until the receiver has accepted or
-// rejected it.
 package otel

@@ -10,7 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
+	"github.com/divvy-collector/divvy/otel/store"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -21,11 +22,11 @@ type extension struct {
 	env     kinds.Env
 	last    values
 	files   filewatch.Version
-	desired *cell.Cell[*otel.Extension]
+	desired *cell.Cell[*runner.Extension]
 }
 
 func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error) {
-	e := &extension{kind: k, env: env, desired: cell.New[*otel.Extension](nil)}
+	e := &extension{kind: k, env: env, desired: cell.New[*runner.Extension](nil)}
 	return e, e.Update(args)
 }
 
@@ -40,7 +41,7 @@ func (e *extension) Update(args any) error {
 	}
 
 	setDefaultStorageDir(cfg, e.env.Dir)
-	next, err := otel.NewExtension(e.kind.factory(), e.env.ID, e.env.Log, cfg)
+	next, err := runner.NewExtension(e.kind.factory(), e.env.ID, e.env.Log, cfg)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func (e *extension) Update(args any) error {
 
 // findClientInfoNeeds returns the headers and auth attributes of incoming requests that an
 // extension reads.
-func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
+func findClientInfoNeeds(cfg component.Config) (needs store.Needs) {
 	setter, ok := cfg.(*headerssetterextension.Config)
 	if !ok {
 		return needs

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -18,7 +19,7 @@ type Consumer struct{ Door *otel.Gate }
 
 // A Handler is the capsule that holds an extension. It is the type of the `handler` export of
 // otelcol.auth.*.
-type Handler struct{ Extension *otel.Extension }
+type Handler struct{ Extension *runner.Extension }
 
 var (
 	_ syntax.Capsule = Consumer{}

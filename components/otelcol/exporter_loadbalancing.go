@@ -25,6 +25,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/loadbalance"
 	"github.com/divvy-collector/divvy/otel/loadbalance/members"
 	"github.com/divvy-collector/divvy/otel/otlpclient"
+	"github.com/divvy-collector/divvy/otel/runner"
+	"github.com/divvy-collector/divvy/otel/store"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -182,7 +184,7 @@ func (b *balancer) Update(args any) error {
 	extensions := findExtensions(reflect.ValueOf(args))
 	otlp := ensureSection(m, []string{"protocol", "otlp"})
 
-	exporter := func(address string) otel.Blueprint {
+	exporter := func(address string) runner.Blueprint {
 		memberValues := maps.Clone(otlp)
 		memberValues["endpoint"] = address
 		memberValues["sending_queue"] = values{"enabled": false}
@@ -198,7 +200,7 @@ func (b *balancer) Update(args any) error {
 		if err != nil {
 			b.env.Log.Error("cannot send to a member", "address", address, "err", err)
 		}
-		return otel.Blueprint{Config: cfg, Extensions: extensions}
+		return runner.Blueprint{Config: cfg, Extensions: extensions}
 	}
 
 	b.engine.Configure(loadbalance.Settings{
@@ -220,7 +222,7 @@ func (b *balancer) SendsToCluster() bool { return b.sendsToCluster.Load() }
 
 // buildBalancerStoreSettings returns the queue and retry settings. Top-level blocks take precedence
 // over the blocks in protocol.otlp.
-func buildBalancerStoreSettings(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
+func buildBalancerStoreSettings(m, otlp values, extensions []*runner.Extension) store.Settings {
 	p := instanceSpec{extensions: extensions, values: values{
 		"sending_queue":    otlp["sending_queue"],
 		"retry_on_failure": otlp["retry_on_failure"],

@@ -16,6 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
+	"github.com/divvy-collector/divvy/otel/store"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -24,7 +26,7 @@ type instance struct {
 	kinds.Condition
 	kind   *kind
 	outlet *otel.Outlet
-	runner *otel.Runner
+	runner *runner.Runner
 	last   instanceSpec
 
 	hasRun atomic.Bool // a start has succeeded
@@ -36,7 +38,7 @@ type instanceSpec struct {
 	addedKind  string // the name of a type from a user's program, or ""
 	values     values
 	files      filewatch.Version
-	extensions []*otel.Extension
+	extensions []*runner.Extension
 	signals    [3]bool // whether metrics, logs and traces have a target
 }
 
@@ -48,7 +50,7 @@ func (i instanceSpec) equals(other instanceSpec) bool {
 }
 
 // buildSpec translates args for the runner and the outlet.
-func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, error) {
+func (k *kind) buildSpec(args any) (runner.Blueprint, instanceSpec, otel.Targets, error) {
 	cfg, m, err := k.buildConfig(args)
 	to := findOutput(args).buildTargets()
 	p := instanceSpec{
@@ -60,7 +62,7 @@ func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, 
 	if k.isAdded {
 		p.addedKind = k.name
 	}
-	return otel.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
+	return runner.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
 }
 
 func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error) {
@@ -83,7 +85,7 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 	}
 
 	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
-	i.runner = otel.NewRunner(otel.Config{
+	i.runner = runner.New(runner.Config{
 		Name:     env.ID,
 		Factory:  factory,
 		Log:      env.Log,
@@ -178,15 +180,15 @@ func (i *instance) Update(args any) error {
 	return nil
 }
 
-// A queuedExporter is an instance behind an otel.Store, which queues its data on disk.
+// A queuedExporter is an instance behind a store.Store, which queues its data on disk.
 type queuedExporter struct {
 	adapter.Delivery
 	instance *instance
-	store    *otel.Store
+	store    *store.Store
 }
 
 func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any], error) {
-	s := otel.NewStore(otel.StoreConfig{
+	s := store.New(store.Config{
 		URL:      i.last.describeEndpoint(),
 		Dir:      env.Dir,
 		Log:      env.Log,
@@ -244,15 +246,15 @@ func (i instanceSpec) hashDestination() (destination, tenant string) {
 
 // buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure
 // blocks.
-func (i instanceSpec) buildStoreSettings() otel.StoreSettings {
+func (i instanceSpec) buildStoreSettings() store.Settings {
 	queue, _ := i.values["sending_queue"].(values)
 	retry, _ := i.values["retry_on_failure"].(values)
 
-	s := otel.StoreSettings{
+	s := store.Settings{
 		Lanes:      10,
 		MinBackoff: 5 * time.Second,
 		MaxBackoff: 30 * time.Second,
-		Needs:      otel.NeedsOf(i.extensions),
+		Needs:      runner.NeedsOf(i.extensions),
 		Batching:   readBatching(i.values),
 	}
 	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(i.values)...)

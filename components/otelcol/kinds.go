@@ -30,13 +30,13 @@ import (
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/batch"
 	"github.com/divvy-collector/divvy/otel/exporters"
 	"github.com/divvy-collector/divvy/otel/hostinfo"
 	"github.com/divvy-collector/divvy/otel/memorylimit"
 	"github.com/divvy-collector/divvy/otel/otlpclient"
 	"github.com/divvy-collector/divvy/otel/receivers"
+	"github.com/divvy-collector/divvy/otel/receivers/intake"
 	"github.com/divvy-collector/divvy/otel/resourcedetection"
 	"github.com/divvy-collector/divvy/otel/spanlogs"
 	"github.com/divvy-collector/divvy/otel/spanmetrics"
@@ -50,8 +50,8 @@ type kind struct {
 	name          string
 	factory       func() component.Factory
 	compiles      bool               // parses expressions on creation, so validation must create it
-	hasQueue      bool               // an otel.Store replaces the upstream queue
-	isTailSampler bool               // keeps spans in memory for long, so an otel.Journal precedes it
+	hasQueue      bool               // a store.Store replaces the upstream queue
+	isTailSampler bool               // keeps spans in memory for long, so a store.Journal precedes it
 	isBalancer    bool               // is implemented by balancer: see balancerConfig
 	check         func(values) error // finds errors that upstream misses; may be nil
 	adjust        func(values)       // rewrites arguments that have another form upstream; may be nil
@@ -158,7 +158,7 @@ func listReceiverKinds() []*kind {
 			compiles: true,
 			isClient: true,
 		},
-		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(otel.FluentForward)},
+		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(intake.FluentForward)},
 		{
 			name:           "otelcol.receiver.hostmetrics",
 			factory:        adaptFactory(receivers.HostMetrics),
@@ -200,7 +200,7 @@ func listReceiverKinds() []*kind {
 			traits:   kinds.OnlyReads,
 			isClient: true,
 		},
-		{name: "otelcol.receiver.otlp", factory: adaptFactory(otel.OTLP)},
+		{name: "otelcol.receiver.otlp", factory: adaptFactory(intake.OTLP)},
 		{name: "otelcol.receiver.syslog", factory: adaptFactory(receivers.Syslog), compiles: true},
 		{name: "otelcol.receiver.tcplog", factory: adaptFactory(receivers.TCPLog), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: adaptFactory(receivers.Zipkin)},

@@ -23,6 +23,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -263,9 +264,9 @@ func runBriefly(t *testing.T, k *kind, cfg any) {
 	started := make(chan error, 100)
 	nowhere.Close()
 	next.Set(otel.Targets{Metrics: []*otel.Gate{nowhere}, Logs: []*otel.Gate{nowhere}, Traces: []*otel.Gate{nowhere}})
-	r := otel.NewRunner(otel.Config{
+	r := runner.New(runner.Config{
 		Name: k.name, Factory: k.factory, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Next: next, Report: func(err error) { started <- err },
-	}, otel.Blueprint{Config: cfg})
+	}, runner.Blueprint{Config: cfg})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { r.Run(ctx) })

@@ -12,14 +12,15 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/memorylimit"
+	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/tailsampling"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A tailSampler is an instance behind an otel.Journal.
+// A tailSampler is an instance behind a store.Journal.
 type tailSampler struct {
 	*instance
-	journal *otel.Journal
+	journal *store.Journal
 	state   *tailsampling.Sampler // outlives each processor
 }
 
@@ -41,7 +42,7 @@ func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 
 // addJournal puts a journal before the runner of the instance.
 func (s *tailSampler) addJournal(env kinds.Env) {
-	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Gate())
+	s.journal = store.NewJournal(env.Dir, env.Log, s.runner.Gate())
 	s.journal.Limiter = memorylimit.NewTraces(env.Memory)
 	s.journal.Tracker = s.state
 	s.updateRetention()

@@ -15,7 +15,7 @@ import (
 	"go.opentelemetry.io/collector/confmap"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 
-	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -168,7 +168,7 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 		err = k.check(m)
 	}
 	if err == nil && k.compiles {
-		err = otel.Check(k.factory, cfg, findOutput(args).listSignals()...)
+		err = runner.Check(k.factory, cfg, findOutput(args).listSignals()...)
 	}
 	if err == nil && m["root_path"] != nil {
 		cfg, err = k.unmarshalConfig(m)
@@ -218,7 +218,7 @@ func (k *kind) unmarshalConfig(m values) (component.Config, error) {
 }
 
 // findExtensions returns the extensions that the arguments refer to.
-func findExtensions(v reflect.Value) (list []*otel.Extension) {
+func findExtensions(v reflect.Value) (list []*runner.Extension) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {

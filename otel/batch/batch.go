@@ -1,6 +1,6 @@
 // Package batch is otelcol.processor.batch without the risk of data loss. The collector's processor
 // acknowledges data and then keeps it in memory. This one forwards data at once, marked with an
-// otel.Batch, and the otel.Store of each exporter joins it on disk.
+// store.Batch, and the store.Store of each exporter joins it on disk.
 //
 // Invariant: the processor holds no data.
 //
@@ -27,6 +27,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -153,16 +154,16 @@ func (b *batcher) attachBatch(ctx context.Context, items, bytes int) context.Con
 	}
 
 	ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(headers)})
-	return otel.WithBatch(ctx, b.addToBatch(items, bytes))
+	return store.WithBatch(ctx, b.addToBatch(items, bytes))
 }
 
 // addToBatch adds data to the open batch.
-func (b *batcher) addToBatch(items, bytes int) otel.Batch {
+func (b *batcher) addToBatch(items, bytes int) store.Batch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	o := &b.open
-	part := otel.Batch{Number: o.number, MaxItems: int(b.cfg.SendBatchMaxSize)}
+	part := store.Batch{Number: o.number, MaxItems: int(b.cfg.SendBatchMaxSize)}
 	if o.timer == nil {
 		o.deadline = time.Now().Add(b.cfg.Timeout)
 		o.timer = time.AfterFunc(b.cfg.Timeout, func() { b.expireBatch(part.Number) })

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 func TestBatchClosesAtSizeOrTimeout(t *testing.T) {
@@ -23,7 +24,7 @@ func TestBatchClosesAtSizeOrTimeout(t *testing.T) {
 		f := func(after time.Duration, items int, number uint64, wait time.Duration) {
 			t.Helper()
 			time.Sleep(after)
-			if got, want := b.addToBatch(items, 0), (otel.Batch{Number: number, Wait: wait, MaxItems: 8}); got != want {
+			if got, want := b.addToBatch(items, 0), (store.Batch{Number: number, Wait: wait, MaxItems: 8}); got != want {
 				t.Errorf("got %+v; want %+v", got, want)
 			}
 		}

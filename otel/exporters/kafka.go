@@ -24,13 +24,14 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/logs/kafka"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // Kafka returns the factory of an exporter for Kafka. The Collector's own drops data after a failed
 // login, and writes a part of a request before it notices a missing topic or an oversized record.
 func Kafka() component.Factory {
-	return otel.Posting{Factory: kafkaexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (otel.Poster, error) {
+	return runner.PosterFactory{Factory: kafkaexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (runner.Poster, error) {
 		e := &kafkaExporter{reporter: newReporter(set, wire.Signals[:]...), cfg: c.(*kafkaexporter.Config)}
 		return e, kgo.ValidateOpts(e.buildOptions()...)
 	}}
@@ -124,7 +125,7 @@ func (e *kafkaExporter) Shutdown(context.Context) error {
 	return nil
 }
 
-// Post implements otel.Poster. It writes no records unless all topics of the request exist.
+// Post implements runner.Poster. It writes no records unless all topics of the request exist.
 func (e *kafkaExporter) Post(ctx context.Context, request wire.Request) otel.Reply {
 	batch := newRecordBatch(e.cfg, request.Signal, client.FromContext(ctx).Metadata)
 	if err := batch.addRequest(request); err != nil {

@@ -22,14 +22,15 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-func startPoster(t *testing.T, f component.Factory, settings map[string]any) otel.Poster {
+func startPoster(t *testing.T, f component.Factory, settings map[string]any) runner.Poster {
 	cfg, set := f.CreateDefaultConfig(), exporter.Settings{}
 	set.MeterProvider, set.Logger = noop.NewMeterProvider(), zap.NewNop()
 	invalid := confmap.NewFromStringMap(settings).Unmarshal(cfg)
-	p, err := f.(otel.Posting).Create(set, cfg)
+	p, err := f.(runner.PosterFactory).Create(set, cfg)
 	if err := errors.Join(invalid, err, p.Start(t.Context(), nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +51,7 @@ func newLogs(pairs ...string) plog.Logs {
 	return data
 }
 
-func postLogs(t *testing.T, p otel.Poster, data plog.Logs) otel.Reply {
+func postLogs(t *testing.T, p runner.Poster, data plog.Logs) otel.Reply {
 	body, _ := new(plog.ProtoMarshaler).MarshalLogs(data)
 	sender := client.Info{Metadata: client.NewMetadata(map[string][]string{"tenant": {"shop"}})}
 	return p.Post(client.NewContext(t.Context(), sender), wire.Request{Signal: wire.Logs, Items: data.LogRecordCount(), Body: body})

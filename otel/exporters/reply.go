@@ -1,7 +1,7 @@
 // Package exporters implements the OpenTelemetry exporters for Kafka, syslog and files, with the
 // Collector's settings and formats.
 //
-// The first two make one attempt for an otel.Store, which retries. A request without items is a
+// The first two make one attempt for a store.Store, which retries. A request without items is a
 // probe. The exporter for files writes before it returns, and needs no queue.
 package exporters
 
@@ -36,7 +36,7 @@ func newReporter(set exporter.Settings, signals ...wire.Signal) reporter {
 
 // acceptRequest returns the reply for a request that was sent without its dropped items.
 func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropped int, reason error) otel.Reply {
-	if sent, err := r.MeterProvider.Meter("divvy").Int64Counter(otel.SentPrefix + request.Signal.Items()); err == nil {
+	if sent, err := r.MeterProvider.Meter("divvy").Int64Counter(instrument.SentPrefix + request.Signal.Items()); err == nil {
 		sent.Add(ctx, int64(request.Items-dropped), metric.WithAttributes(attribute.String("exporter", r.ID.String())))
 	}
 

@@ -20,16 +20,17 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // Syslog returns the factory of an exporter for syslog. The Collector's exporter has no write
 // timeout and does not escape field and message delimiters in values.
 func Syslog() component.Factory {
-	create := func(set exporter.Settings, c component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, c component.Config) (runner.Poster, error) {
 		return &syslogExporter{reporter: newReporter(set, wire.Logs), cfg: c.(*syslogexporter.Config)}, nil
 	}
-	return otel.Posting{Factory: syslogexporter.NewFactory(), Create: create}
+	return runner.PosterFactory{Factory: syslogexporter.NewFactory(), Create: create}
 }
 
 // A syslogExporter opens a connection for each request. Syslog has no acknowledgements, so data
@@ -49,7 +50,7 @@ func (e *syslogExporter) Start(ctx context.Context, _ component.Host) (err error
 	return err
 }
 
-// Post implements otel.Poster.
+// Post implements runner.Poster.
 func (e *syslogExporter) Post(ctx context.Context, request wire.Request) otel.Reply {
 	if request.Signal != wire.Logs && request.Items > 0 {
 		return newReply(deliver.Rejected, "signal", fmt.Errorf("syslog cannot carry %s", request.Signal))

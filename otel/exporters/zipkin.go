@@ -20,13 +20,14 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // Zipkin returns the factory of an exporter for Zipkin's API v2. The Collector's exporter reports
 // every status as temporary, so one rejected request would block the queue.
 func Zipkin() component.Factory {
-	create := func(set exporter.Settings, c component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, c component.Config) (runner.Poster, error) {
 		e := &zipkinExporter{reporter: newReporter(set, wire.Traces), cfg: c.(*zipkinexporter.Config)}
 		e.serializer = zipkinreporter.JSONSerializer{}
 		if e.cfg.Format == "proto" {
@@ -34,7 +35,7 @@ func Zipkin() component.Factory {
 		}
 		return e, nil
 	}
-	return otel.Posting{Factory: zipkinexporter.NewFactory(), Create: create}
+	return runner.PosterFactory{Factory: zipkinexporter.NewFactory(), Create: create}
 }
 
 type zipkinExporter struct {
@@ -58,7 +59,7 @@ func (e *zipkinExporter) Start(ctx context.Context, host component.Host) (err er
 	return nil
 }
 
-// Post implements otel.Poster.
+// Post implements runner.Poster.
 func (e *zipkinExporter) Post(ctx context.Context, request wire.Request) otel.Reply {
 	if request.Signal != wire.Traces && request.Items > 0 {
 		return newReply(deliver.Rejected, "signal", fmt.Errorf("cannot send %s to Zipkin", request.Signal))

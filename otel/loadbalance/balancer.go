@@ -28,6 +28,8 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
+	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -64,8 +66,8 @@ func (m Members) resolveAddress(name string) string {
 // Settings may be replaced while a Balancer runs.
 type Settings struct {
 	Keys     Keys
-	Store    otel.StoreSettings
-	Exporter func(address string) otel.Blueprint // to a member
+	Store    store.Settings
+	Exporter func(address string) runner.Blueprint // to a member
 }
 
 // A Balancer distributes data among members.

@@ -23,7 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/deliver/writer"
-	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 // fakeBackends records the spans that members receive.
@@ -95,8 +96,8 @@ func (f *fakeBackends) startNode(t *testing.T, dir string, cluster *writer.Clust
 		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: f.newFactory, Members: f.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 	}, Settings{
 		Keys:     Keys{Routing: ByTrace},
-		Store:    otel.StoreSettings{Lanes: 2, MinBackoff: 100 * time.Millisecond, MaxBackoff: time.Second},
-		Exporter: func(to string) otel.Blueprint { return otel.Blueprint{Config: &exporterConfig{to}} },
+		Store:    store.Settings{Lanes: 2, MinBackoff: 100 * time.Millisecond, MaxBackoff: time.Second},
+		Exporter: func(to string) runner.Blueprint { return runner.Blueprint{Config: &exporterConfig{to}} },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

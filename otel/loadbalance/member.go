@@ -11,6 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 // A member is the queue and the exporter for one destination.
@@ -20,7 +22,7 @@ import (
 type member struct {
 	name, dir  string
 	log        *slog.Logger
-	store      *otel.Store
+	store      *store.Store
 	gate       *otel.Gate
 	collectors *collectorList
 	registry   prometheus.Registerer // adds to collectors
@@ -28,9 +30,9 @@ type member struct {
 	redirected bool                  // the gate routes to the Balancer; only its Run uses this
 	stop       func()                // drains the queue as far as possible, and waits for all goroutines
 
-	address     string       // Balancer.mu guards address and runner
-	runner      *otel.Runner // nil: it has not served yet
-	startRunner func(*otel.Runner)
+	address     string         // Balancer.mu guards address and runner
+	runner      *runner.Runner // nil: it has not served yet
+	startRunner func(*runner.Runner)
 }
 
 // startMember starts the queue of a member.
@@ -44,7 +46,7 @@ func (b *Balancer) startMember(name string) *member {
 	}
 	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"member": name}, m.collectors)
 
-	m.store = otel.NewStore(otel.StoreConfig{
+	m.store = store.New(store.Config{
 		URL:       name,
 		Dir:       m.dir,
 		Log:       m.log,
@@ -61,14 +63,14 @@ func (b *Balancer) startMember(name string) *member {
 	root = accounting.NewContext(root, b.ledger.Load())
 	ctx, cancel := context.WithCancel(root)
 	exporterCtx, cancelExporter := context.WithCancel(root)
-	store := supervise.NewGroup(root)
+	queue := supervise.NewGroup(root)
 	exporter := supervise.NewGroup(root)
-	store.Go(func() { _ = m.store.Run(ctx) })
+	queue.Go(func() { _ = m.store.Run(ctx) })
 
-	m.startRunner = func(r *otel.Runner) { exporter.Go(func() { _ = r.Run(exporterCtx) }) }
+	m.startRunner = func(r *runner.Runner) { exporter.Go(func() { _ = r.Run(exporterCtx) }) }
 	m.stop = sync.OnceFunc(func() {
 		cancel()
-		store.Wait() // draining needs the exporter
+		queue.Wait() // draining needs the exporter
 		cancelExporter()
 		exporter.Wait()
 	})
@@ -82,7 +84,7 @@ func (m *member) deliverTo(address string, b *Balancer) {
 	if m.runner == nil {
 		outlet := &otel.Outlet{} // an exporter sends to no component
 		outlet.Set(otel.Targets{})
-		m.runner = otel.NewRunner(otel.Config{
+		m.runner = runner.New(runner.Config{
 			Name:     b.cfg.Name + "/" + m.name,
 			Factory:  b.cfg.Factory,
 			Log:      m.log,

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/deliver/writer"
-	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/store"
 )
 
 // The queues of a member cooperate with the queues of the same member on other nodes. Each message
@@ -32,7 +32,7 @@ func connectMember(shared *writer.Cluster, name string) *writer.Cluster {
 }
 
 // findStore returns the Store of the member that data names, and the rest of data.
-func (b *Balancer) findStore(data []byte) (*otel.Store, []byte, error) {
+func (b *Balancer) findStore(data []byte) (*store.Store, []byte, error) {
 	name, n := protowire.ConsumeString(data)
 	if n < 0 {
 		return nil, nil, errors.New("the name of the member is truncated")
@@ -50,16 +50,16 @@ func (b *Balancer) findStore(data []byte) (*otel.Store, []byte, error) {
 // ReceiveMessage receives a message from the Balancer of another node. It does not block.
 func (b *Balancer) ReceiveMessage(node string, message []byte) {
 	// The members of the nodes may differ for a while, so an unknown member is not an error.
-	if store, rest, err := b.findStore(message); err == nil {
-		store.ReceiveMessage(node, rest)
+	if s, rest, err := b.findStore(message); err == nil {
+		s.ReceiveMessage(node, rest)
 	}
 }
 
 // ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
 func (b *Balancer) ReceiveBacklog(ctx context.Context, request []byte) error {
-	store, rest, err := b.findStore(request)
+	s, rest, err := b.findStore(request)
 	if err != nil {
 		return err
 	}
-	return store.ReceiveBacklog(ctx, rest)
+	return s.ReceiveBacklog(ctx, rest)
 }

@@ -6,7 +6,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/otel/servers"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 // Expand reserves the memory of a component that repeats shared attributes for each item, and then
@@ -16,7 +16,7 @@ func Expand(account *memory.Account, estimate func() int, consume func() error) 
 		reserved := account.ReserveForRequest()
 		defer reserved.Release()
 		if err := reserved.Grow(estimate()); err != nil {
-			return servers.ConvertError(err).Err()
+			return otel.ConvertRequestError(err).Err()
 		}
 	}
 

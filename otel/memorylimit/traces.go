@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/otel/servers"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 // The memory in a sampler, without the encoded size.
@@ -58,7 +58,7 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 	}
 
 	if maxBytes := known.account.Limit() / 2; int64(bytes) > maxBytes {
-		return servers.ConvertError(&memory.Error{Needed: int64(bytes), Free: maxBytes, TooLarge: true}).Err()
+		return otel.ConvertRequestError(&memory.Error{Needed: int64(bytes), Free: maxBytes, TooLarge: true}).Err()
 	}
 
 	if len(added) == 0 {

@@ -2,7 +2,7 @@
 // configuration, connections and authentication of the collector's exporters. These exporters would
 // decode and re-encode each request, and drop data that can be delivered later or in parts.
 //
-// An exporter makes one attempt; its otel.Store retries.
+// An exporter makes one attempt; its store.Store retries.
 package otlpclient
 
 import (
@@ -51,13 +51,13 @@ func newReporter(set exporter.Settings) (*reporter, error) {
 	var err error
 	for _, s := range wire.Signals {
 		r.initOnce[s] = new(sync.Once)
-		r.sent[s], err = meter.Int64Counter(otel.SentPrefix + s.Items())
+		r.sent[s], err = meter.Int64Counter(instrument.SentPrefix + s.Items())
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	r.inFlight, err = meter.Int64UpDownCounter(otel.InFlight)
+	r.inFlight, err = meter.Int64UpDownCounter(instrument.InFlight)
 	return r, err
 }
 

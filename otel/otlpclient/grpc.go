@@ -19,16 +19,17 @@ import (
 	"github.com/divvy-collector/divvy/base/http1"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // GRPC returns the factory of otelcol.exporter.otlp.
 func GRPC() component.Factory {
-	create := func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, cfg component.Config) (runner.Poster, error) {
 		r, err := newReporter(set)
 		return &grpcExporter{reporter: r, cfg: cfg.(*otlpexporter.Config)}, err
 	}
-	return otel.Posting{Factory: otlpexporter.NewFactory(), Create: create}
+	return runner.PosterFactory{Factory: otlpexporter.NewFactory(), Create: create}
 }
 
 type grpcExporter struct {

@@ -25,16 +25,17 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // HTTP returns the factory of otelcol.exporter.otlphttp.
 func HTTP() component.Factory {
-	create := func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, cfg component.Config) (runner.Poster, error) {
 		r, err := newReporter(set)
 		return &httpExporter{reporter: r, cfg: cfg.(*otlphttpexporter.Config)}, err
 	}
-	return otel.Posting{Factory: otlphttpexporter.NewFactory(), Create: create}
+	return runner.PosterFactory{Factory: otlphttpexporter.NewFactory(), Create: create}
 }
 
 type httpExporter struct {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
 
@@ -42,7 +43,7 @@ func Jaeger() receiver.Factory {
 		return r, nil
 	}
 
-	return servers.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
+	return otel.OverlappingFactory{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
 		receiver.WithTraces(create, library.TracesStability()))}
 }
 
@@ -90,7 +91,7 @@ func (r *jaegerReceiver) postSpans(ctx context.Context, body []byte, reserved *m
 
 	var request api_v2.PostSpansRequest
 	if err := request.Unmarshal(body); err != nil {
-		return servers.ConvertError(err).Err()
+		return otel.ConvertRequestError(err).Err()
 	}
 
 	_, err := r.library.PostSpans(reserved.AllowCopies(ctx), &request)

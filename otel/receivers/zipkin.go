@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 	"google.golang.org/grpc/status"
 
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
 
@@ -33,7 +34,7 @@ func Zipkin() receiver.Factory {
 		return r, nil
 	}
 
-	return servers.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
+	return otel.OverlappingFactory{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
 		receiver.WithTraces(create, library.TracesStability()))}
 }
 
@@ -74,7 +75,7 @@ func admitRequests(
 			err = reserved.Grow(2 * len(body)) // next reads it into a buffer that grows
 		}
 		if err != nil {
-			err = servers.ConvertError(err).Err()
+			err = otel.ConvertRequestError(err).Err()
 		} else {
 			err = servers.ReserveDecoded(&reserved, body, chooseEstimate(r))
 		}

@@ -12,32 +12,34 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 )
 
-// A Host gives a component its extensions, sockets and memory, and receives its status.
-type Host struct {
-	Extensions map[component.ID]component.Component
-	OnStatus   func(error) // receives the component's error, or nil when it is healthy
-	Listeners  *listener.Sockets
-	Memory     *memory.Account
+// An instanceHost gives a component its extensions, sockets and memory, and receives its status.
+type instanceHost struct {
+	extensions map[component.ID]component.Component
+	onStatus   func(error) // receives the component's error, or nil when it is healthy
+	sockets    *listener.Sockets
+	memory     *memory.Account
 }
 
 // MemoryAccount implements memory.Provider.
-func (h Host) MemoryAccount() *memory.Account { return h.Memory }
+func (h instanceHost) MemoryAccount() *memory.Account { return h.memory }
 
 // Sockets implements servers.Host.
-func (h Host) Sockets() *listener.Sockets { return h.Listeners }
+func (h instanceHost) Sockets() *listener.Sockets { return h.sockets }
 
 // GetExtensions returns the extensions that the configuration names.
-func (h Host) GetExtensions() map[component.ID]component.Component { return h.Extensions }
+func (h instanceHost) GetExtensions() map[component.ID]component.Component { return h.extensions }
 
 // GetExporters returns no exporters. The receiver k8s_cluster does not start without this method.
-func (Host) GetExporters() map[pipeline.Signal]map[component.ID]component.Component { return nil }
+func (instanceHost) GetExporters() map[pipeline.Signal]map[component.ID]component.Component {
+	return nil
+}
 
 // Report receives a change of the component's status.
-func (h Host) Report(e *componentstatus.Event) {
+func (h instanceHost) Report(e *componentstatus.Event) {
 	switch {
 	case componentstatus.StatusIsError(e.Status()):
-		h.OnStatus(cmp.Or(e.Err(), errors.New(e.Status().String())))
+		h.onStatus(cmp.Or(e.Err(), errors.New(e.Status().String())))
 	case e.Status() == componentstatus.StatusOK:
-		h.OnStatus(nil)
+		h.onStatus(nil)
 	}
 }

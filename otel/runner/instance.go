@@ -1,7 +1,3 @@
-// Package runner creates, starts, replaces and stops components of the OpenTelemetry Collector.
-//
-// A component cannot be reconfigured, so each configuration is a new [Instance]. A [Replacer]
-// decides in which order the new Instance starts and the previous one stops.
 package runner
 
 import (
@@ -18,40 +14,29 @@ import (
 	"go.opentelemetry.io/collector/processor"
 	"go.opentelemetry.io/collector/receiver"
 
-	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// An Instance is a component of the collector with one configuration. It has one part for each
+// An instance is a component of the collector with one configuration. It has one part for each
 // signal, or a single part.
-type Instance struct {
-	In      connect.Consumers   // of a processor, a connector or an exporter of decoded data
-	Encoded component.Component // the exporter of an EncodedFactory, or nil
-
+type instance struct {
+	in    otel.Input // of a processor, a connector or an exporter
 	parts []component.Component
 	err   error
 }
 
-// Settings are the arguments of Create.
-type Settings struct {
-	ID        component.ID
-	Telemetry component.TelemetrySettings
-	Config    component.Config
-	Next      connect.Consumers // the output of the component
+// instanceSettings are the arguments of createInstance.
+type instanceSettings struct {
+	id        component.ID
+	telemetry component.TelemetrySettings
+	config    component.Config
+	next      otel.Input // the output of the component
 }
-
-// An EncodedFactory creates a single exporter for the encoded requests of all signals.
-type EncodedFactory struct {
-	component.Factory // of its configuration
-	Create            func(exporter.Settings, component.Config) (component.Component, error)
-}
-
-// Parts returns the components that the factory has created.
-func (inst Instance) Parts() []component.Component { return inst.parts }
 
 // addPart adds a newly created part or records its error, and reports whether it was added. An
 // unsupported signal is not an error.
-func (inst *Instance) addPart(part component.Component, err error) bool {
+func (inst *instance) addPart(part component.Component, err error) bool {
 	if errors.Is(err, pipeline.ErrSignalNotSupported) {
 		return false
 	}
@@ -63,15 +48,15 @@ func (inst *Instance) addPart(part component.Component, err error) bool {
 	return err == nil
 }
 
-// Create creates a component without starting it. It skips the signals that set.Next
+// createInstance creates a component without starting it. It skips the signals that set.next
 // does not accept.
-func Create(f component.Factory, set Settings) (inst Instance, err error) {
+func createInstance(f component.Factory, set instanceSettings) (inst instance, err error) {
 	defer recoverAsError(&err)
 
-	id := set.ID
-	t := set.Telemetry
-	cfg := set.Config
-	next := set.Next
+	id := set.id
+	t := set.telemetry
+	cfg := set.config
+	next := set.next
 
 	switch f := f.(type) {
 	case receiver.Factory:
@@ -80,21 +65,21 @@ func Create(f component.Factory, set Settings) (inst Instance, err error) {
 		s := processor.Settings{ID: id, TelemetrySettings: t}
 		if f.Type().String() == "memory_limiter" {
 			inst.createProcessor(f, s, cfg, restoreRequests(next))
-			inst.In = replaceRequests(inst.In) // its errors are temporary, unlike those of other processors
+			inst.in = replaceRequests(inst.in) // its errors are temporary, unlike those of other processors
 		} else {
 			inst.createProcessor(f, s, cfg, next)
-			inst.In = connect.Consumers{
-				Metrics:   connect.MakeErrorsPermanent(inst.In.Metrics),
-				Logs:      connect.MakeErrorsPermanent(inst.In.Logs),
-				Traces:    connect.MakeErrorsPermanent(inst.In.Traces),
-				Validated: connect.MakeErrorsPermanent(inst.In.Validated),
+			inst.in = otel.Input{
+				Metrics:   otel.MakeErrorsPermanent(inst.in.Metrics),
+				Logs:      otel.MakeErrorsPermanent(inst.in.Logs),
+				Traces:    otel.MakeErrorsPermanent(inst.in.Traces),
+				Validated: otel.MakeErrorsPermanent(inst.in.Validated),
 			}
 		}
 	case connector.Factory:
 		inst.createConnector(f, connector.Settings{ID: id, TelemetrySettings: t}, cfg, next)
-	case EncodedFactory:
+	case PosterFactory:
 		if p, err := f.Create(exporter.Settings{ID: id, TelemetrySettings: t}, cfg); inst.addPart(p, err) {
-			inst.Encoded = p
+			inst.in.Encoded = p.Post
 		}
 	case OnDemandFactory:
 		inst.createOnDemand(f, exporter.Settings{ID: id, TelemetrySettings: t}, cfg)
@@ -109,8 +94,8 @@ func Create(f component.Factory, set Settings) (inst Instance, err error) {
 	return inst, inst.err
 }
 
-func (inst *Instance) createReceiver(
-	f receiver.Factory, s receiver.Settings, cfg component.Config, next connect.Consumers,
+func (inst *instance) createReceiver(
+	f receiver.Factory, s receiver.Settings, cfg component.Config, next otel.Input,
 ) {
 	ctx := context.Background()
 	metrics, logs, traces := next.SplitBySignal()
@@ -126,8 +111,8 @@ func (inst *Instance) createReceiver(
 	}
 }
 
-func (inst *Instance) createProcessor(
-	f processor.Factory, s processor.Settings, cfg component.Config, next connect.Consumers,
+func (inst *instance) createProcessor(
+	f processor.Factory, s processor.Settings, cfg component.Config, next otel.Input,
 ) {
 	ctx := context.Background()
 	parts := map[wire.Signal]any{}
@@ -135,26 +120,26 @@ func (inst *Instance) createProcessor(
 
 	if metrics != nil {
 		if p, err := f.CreateMetrics(ctx, s, cfg, metrics); inst.addPart(p, err) {
-			inst.In.Metrics = p.ConsumeMetrics
+			inst.in.Metrics = p.ConsumeMetrics
 			parts[wire.Metrics] = p
 		}
 	}
 	if logs != nil {
 		if p, err := f.CreateLogs(ctx, s, cfg, logs); inst.addPart(p, err) {
-			inst.In.Logs = p.ConsumeLogs
+			inst.in.Logs = p.ConsumeLogs
 			parts[wire.Logs] = p
 		}
 	}
 	if traces != nil {
 		if p, err := f.CreateTraces(ctx, s, cfg, traces); inst.addPart(p, err) {
-			inst.In.Traces = p.ConsumeTraces
+			inst.in.Traces = p.ConsumeTraces
 			parts[wire.Traces] = p
 		}
 	}
 
-	decoded := inst.In
-	inst.In.Validated = func(ctx context.Context, r wire.Request) error {
-		if f, ok := parts[r.Signal].(connect.Forwarder); ok {
+	decoded := inst.in
+	inst.in.Validated = func(ctx context.Context, r wire.Request) error {
+		if f, ok := parts[r.Signal].(otel.Forwarder); ok {
 			return f.Forward(ctx, r)
 		}
 		return decoded.Decode(ctx, r)
@@ -164,8 +149,8 @@ func (inst *Instance) createProcessor(
 // createConnector creates a connector from traces to logs, or from any signal to metrics; divvy has
 // no others. A connector to logs also runs without an output, which users rely on to discard
 // traces.
-func (inst *Instance) createConnector(
-	f connector.Factory, s connector.Settings, cfg component.Config, next connect.Consumers,
+func (inst *instance) createConnector(
+	f connector.Factory, s connector.Settings, cfg component.Config, next otel.Input,
 ) {
 	ctx := context.Background()
 	if next.Logs == nil {
@@ -174,41 +159,41 @@ func (inst *Instance) createConnector(
 	metrics, logs, _ := next.SplitBySignal()
 
 	if c, err := f.CreateTracesToLogs(ctx, s, cfg, logs); inst.addPart(c, err) {
-		inst.In.Traces = c.ConsumeTraces
+		inst.in.Traces = c.ConsumeTraces
 	}
 
 	if metrics == nil {
 		return
 	}
 	if c, err := f.CreateMetricsToMetrics(ctx, s, cfg, metrics); inst.addPart(c, err) {
-		inst.In.Metrics = c.ConsumeMetrics
+		inst.in.Metrics = c.ConsumeMetrics
 	}
 	if c, err := f.CreateLogsToMetrics(ctx, s, cfg, metrics); inst.addPart(c, err) {
-		inst.In.Logs = c.ConsumeLogs
+		inst.in.Logs = c.ConsumeLogs
 	}
 	if c, err := f.CreateTracesToMetrics(ctx, s, cfg, metrics); inst.addPart(c, err) {
-		inst.In.Traces = c.ConsumeTraces
+		inst.in.Traces = c.ConsumeTraces
 	}
 }
 
-func (inst *Instance) createExporter(f exporter.Factory, s exporter.Settings, cfg component.Config) {
+func (inst *instance) createExporter(f exporter.Factory, s exporter.Settings, cfg component.Config) {
 	ctx := context.Background()
 	if e, err := f.CreateMetrics(ctx, s, cfg); inst.addPart(e, err) {
-		inst.In.Metrics = e.ConsumeMetrics
+		inst.in.Metrics = e.ConsumeMetrics
 	}
 	if e, err := f.CreateLogs(ctx, s, cfg); inst.addPart(e, err) {
-		inst.In.Logs = e.ConsumeLogs
+		inst.in.Logs = e.ConsumeLogs
 	}
 	if e, err := f.CreateTraces(ctx, s, cfg); inst.addPart(e, err) {
-		inst.In.Traces = e.ConsumeTraces
+		inst.in.Traces = e.ConsumeTraces
 	}
 }
 
-// Start starts all parts, or none.
-func (inst Instance) Start(ctx context.Context, host component.Host) error {
+// start starts all parts, or none.
+func (inst instance) start(ctx context.Context, host component.Host) error {
 	for i, part := range inst.parts {
 		if err := startPart(ctx, part, host); err != nil {
-			return errors.Join(err, Instance{parts: inst.parts[:i+1]}.Stop(ctx))
+			return errors.Join(err, instance{parts: inst.parts[:i+1]}.stop(ctx))
 		}
 	}
 	return nil
@@ -227,8 +212,8 @@ func recoverAsError(err *error) {
 	}
 }
 
-// Stop shuts all parts down and waits for them.
-func (inst Instance) Stop(ctx context.Context) error {
+// stop shuts all parts down and waits for them.
+func (inst instance) stop(ctx context.Context) error {
 	var errs []error
 	for _, part := range inst.parts {
 		errs = append(errs, part.Shutdown(ctx))

@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -36,7 +36,7 @@ var placeholders = sync.Pool{New: func() any {
 }}
 
 // replaceRequests returns the input of a limiter, which then gets placeholders for encoded requests.
-func replaceRequests(in connect.Consumers) connect.Consumers {
+func replaceRequests(in otel.Input) otel.Input {
 	in.Validated = func(ctx context.Context, r wire.Request) error {
 		p := placeholders.Get().(*placeholder)
 		defer placeholders.Put(p)
@@ -74,8 +74,8 @@ func resizeItems[T any](items itemSlice[T], n int) {
 }
 
 // restoreRequests returns the output of a limiter, which forwards requests in place of placeholders.
-func restoreRequests(next connect.Consumers) connect.Consumers {
-	return connect.Consumers{
+func restoreRequests(next otel.Input) otel.Input {
+	return otel.Input{
 		Metrics: restoreRequest(next, next.Metrics),
 		Logs:    restoreRequest(next, next.Logs),
 		Traces:  restoreRequest(next, next.Traces),
@@ -83,7 +83,7 @@ func restoreRequests(next connect.Consumers) connect.Consumers {
 }
 
 func restoreRequest[D any](
-	next connect.Forwarder, consume func(context.Context, D) error,
+	next otel.Forwarder, consume func(context.Context, D) error,
 ) func(context.Context, D) error {
 	if consume == nil {
 		return nil

@@ -14,15 +14,15 @@ import (
 // prepare its server when it starts, which must neither happen nor fail for a signal that nobody sends.
 type OnDemandFactory struct{ exporter.Factory }
 
-func (inst *Instance) createOnDemand(f exporter.Factory, s exporter.Settings, cfg component.Config) {
-	inst.In.Metrics = addOnDemand(inst, s, cfg, f.CreateMetrics, exporter.Metrics.ConsumeMetrics)
-	inst.In.Logs = addOnDemand(inst, s, cfg, f.CreateLogs, exporter.Logs.ConsumeLogs)
-	inst.In.Traces = addOnDemand(inst, s, cfg, f.CreateTraces, exporter.Traces.ConsumeTraces)
+func (inst *instance) createOnDemand(f exporter.Factory, s exporter.Settings, cfg component.Config) {
+	inst.in.Metrics = addOnDemand(inst, s, cfg, f.CreateMetrics, exporter.Metrics.ConsumeMetrics)
+	inst.in.Logs = addOnDemand(inst, s, cfg, f.CreateLogs, exporter.Logs.ConsumeLogs)
+	inst.in.Traces = addOnDemand(inst, s, cfg, f.CreateTraces, exporter.Traces.ConsumeTraces)
 }
 
 // addOnDemand adds the exporter of one signal, and returns its input. That is nil for an unsupported signal.
 func addOnDemand[E component.Component, D any](
-	inst *Instance, s exporter.Settings, cfg component.Config,
+	inst *instance, s exporter.Settings, cfg component.Config,
 	create func(context.Context, exporter.Settings, component.Config) (E, error),
 	consume func(E, context.Context, D) error,
 ) func(context.Context, D) error {

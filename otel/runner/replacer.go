@@ -11,35 +11,35 @@ import (
 
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/otel/servers"
+	"github.com/divvy-collector/divvy/otel"
 )
 
-// A Replacer holds the running Instance of a component, and replaces it in two steps: StartNext and
-// Commit. In between, the caller redirects data to the new Instance. A Replacer is not safe for
+// A replacer holds the running instance of a component, and replaces it in two steps: startNext and
+// commit. In between, the caller redirects data to the new instance. A replacer is not safe for
 // concurrent use.
 //
-// The previous Instance normally runs until Commit. A receiver stops before its successor starts,
-// unless its factory is servers.Overlapping. Its sockets stay open in between.
-type Replacer struct {
+// The previous instance normally runs until commit. A receiver stops before its successor starts,
+// unless its factory is otel.OverlappingFactory. Its sockets stay open in between.
+type replacer struct {
 	sockets              *listener.Sockets
 	log                  *slog.Logger
 	isReceiver, overlaps bool
 
-	current  Instance
+	current  instance
 	stopping *supervise.Group // replaced receivers that are finishing their requests
 }
 
-// NewReplacer returns a Replacer for the components of f, which listen on sockets.
-func NewReplacer(ctx context.Context, f component.Factory, sockets *listener.Sockets, log *slog.Logger) *Replacer {
-	r := &Replacer{sockets: sockets, log: log, stopping: supervise.NewGroup(ctx)}
+// newReplacer returns a replacer for the components of f, which listen on sockets.
+func newReplacer(ctx context.Context, f component.Factory, sockets *listener.Sockets, log *slog.Logger) *replacer {
+	r := &replacer{sockets: sockets, log: log, stopping: supervise.NewGroup(ctx)}
 	_, r.isReceiver = f.(receiver.Factory)
-	_, r.overlaps = f.(servers.Overlapping)
+	_, r.overlaps = f.(otel.OverlappingFactory)
 	return r
 }
 
-// StartNext calls start to start a new Instance. If the current Instance occupies its port,
-// StartNext stops that one and tries again.
-func (r *Replacer) StartNext(start func() (Instance, error)) (Instance, error) {
+// startNext calls start to start a new instance. If the current instance occupies its port,
+// startNext stops that one and tries again.
+func (r *replacer) startNext(start func() (instance, error)) (instance, error) {
 	r.sockets.Retain(func(listener.Address) bool { return true })
 	defer r.sockets.Retain(nil)
 
@@ -55,9 +55,9 @@ func (r *Replacer) StartNext(start func() (Instance, error)) (Instance, error) {
 	return next, err
 }
 
-// Commit makes next the current Instance, and stops the previous one. An overlapping receiver stops
+// commit makes next the current instance, and stops the previous one. An overlapping receiver stops
 // in the background.
-func (r *Replacer) Commit(next Instance) {
+func (r *replacer) commit(next instance) {
 	last := r.current
 	if r.overlaps {
 		r.stopping.Go(func() { r.stopInstance(last) })
@@ -67,25 +67,25 @@ func (r *Replacer) Commit(next Instance) {
 	r.current = next
 }
 
-// Close stops the current Instance, and waits for all previous ones.
-func (r *Replacer) Close() {
+// close stops the current instance, and waits for all previous ones.
+func (r *replacer) close() {
 	r.stopCurrent()
 	r.stopping.Wait()
 }
 
-func (r *Replacer) stopCurrent() {
+func (r *replacer) stopCurrent() {
 	r.stopInstance(r.current)
-	r.current = Instance{}
+	r.current = instance{}
 }
 
 // stopTimeout is how long a stopping component may take to flush its data.
 const stopTimeout = 20 * time.Second
 
 // stopInstance stops a component that no longer receives data.
-func (r *Replacer) stopInstance(inst Instance) {
+func (r *replacer) stopInstance(inst instance) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	if err := inst.Stop(ctx); err != nil {
+	if err := inst.stop(ctx); err != nil {
 		r.log.Warn("stopped with an error", "err", err)
 	}
 }

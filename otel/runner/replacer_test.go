@@ -14,7 +14,7 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 
 	"github.com/divvy-collector/divvy/base/listener"
-	"github.com/divvy-collector/divvy/otel/servers"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 type fakeComponent struct {
@@ -29,21 +29,21 @@ func TestReplacerOrdersStartsAndStops(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var events []string
 			starts := 0
-			start := func() (Instance, error) {
+			start := func() (instance, error) {
 				starts++
 				n := starts
 				events = append(events, fmt.Sprint("start", n))
 				stop := func(context.Context) error { events = append(events, fmt.Sprint("stop", n)); return nil }
-				return Instance{parts: []component.Component{fakeComponent{ShutdownFunc: stop}}}, results[n-1]
+				return instance{parts: []component.Component{fakeComponent{ShutdownFunc: stop}}}, results[n-1]
 			}
-			r := NewReplacer(t.Context(), factory, &listener.Sockets{}, slog.New(slog.DiscardHandler))
+			r := newReplacer(t.Context(), factory, &listener.Sockets{}, slog.New(slog.DiscardHandler))
 			for starts < len(results) {
-				if next, err := r.StartNext(start); err == nil {
-					r.Commit(next)
+				if next, err := r.startNext(start); err == nil {
+					r.commit(next)
 				}
 				synctest.Wait()
 			}
-			r.Close()
+			r.close()
 			if got := strings.Join(events, " "); got != want {
 				t.Errorf("%T, %v: got %q; want %q", factory, results, got, want)
 			}
@@ -54,6 +54,6 @@ func TestReplacerOrdersStartsAndStops(t *testing.T) {
 	f(processors, "start1 start2 stop1 stop2", nil, nil)
 	f(processors, "start1 start2 start3 stop1 stop3", nil, errors.New("invalid"), nil)
 	f(receivers, "start1 stop1 start2 stop2", nil, nil)
-	f(servers.Overlapping{Factory: receivers}, "start1 start2 stop1 stop2", nil, nil)
-	f(servers.Overlapping{Factory: receivers}, "start1 start2 stop1 start3 stop3", nil, listener.ErrOwnPort, nil)
+	f(otel.OverlappingFactory{Factory: receivers}, "start1 start2 stop1 stop2", nil, nil)
+	f(otel.OverlappingFactory{Factory: receivers}, "start1 start2 stop1 start3 stop3", nil, listener.ErrOwnPort, nil)
 }

@@ -5,27 +5,27 @@ import (
 	"sync"
 )
 
-// A Status passes on the status of one Instance, so that a successful start does not hide an error
-// that the Instance has reported in the meantime. It is safe for concurrent use.
-type Status struct {
-	Report func(error) // receives the error, or nil when the Instance is healthy; must not block
+// An instanceStatus passes on the status of one instance, so that a successful start does not hide an
+// error that the instance has reported in the meantime. It is safe for concurrent use.
+type instanceStatus struct {
+	report func(error) // receives the error, or nil when the instance is healthy; must not block
 
-	mu   sync.Mutex // also orders the calls to Report
+	mu   sync.Mutex // also orders the calls to report
 	last error
 }
 
-// Set reports a change of the status.
-func (s *Status) Set(err error) {
+// set reports a change of the status.
+func (s *instanceStatus) set(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	s.last = err
-	s.Report(err)
+	s.report(err)
 }
 
-// FinishStart reports the error of the start, or else the current status.
-func (s *Status) FinishStart(err error) {
+// finishStart reports the error of the start, or else the current status.
+func (s *instanceStatus) finishStart(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Report(cmp.Or(err, s.last))
+	s.report(cmp.Or(err, s.last))
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/encoding"
 
 	"github.com/divvy-collector/divvy/base/memory/memorytest"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 func compressStream(newWriter func(io.Writer) io.WriteCloser) func([]byte) []byte {
@@ -36,7 +37,7 @@ func TestDecodersStayWithinTheirLimits(t *testing.T) {
 		b := &decodedBody{reserved: account.ReserveForRequest()}
 		b.reader, b.err = decode(bytes.NewReader(body), maxBytes, &b.reserved)
 		got, err := io.ReadAll(b)
-		if (err == nil && (want != http.StatusOK || !bytes.Equal(got, text))) || (err != nil && ConvertToHTTP(ConvertError(err)) != want) {
+		if (err == nil && (want != http.StatusOK || !bytes.Equal(got, text))) || (err != nil && ConvertToHTTP(otel.ConvertRequestError(err)) != want) {
 			t.Errorf("%s: got %d bytes and %v; want the status %d", name, len(got), err, want)
 		}
 	}

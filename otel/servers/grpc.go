@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 const (
@@ -42,7 +43,7 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 		reserved := s.Memory().ReserveForRequest()
 		defer reserved.Release()
 		if err := reserved.Grow(len(body)); err != nil {
-			return ConvertError(err).Err()
+			return otel.ConvertRequestError(err).Err()
 		}
 
 		if err := m.Handle(stream.Context(), body, &reserved); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 const (
@@ -100,7 +101,7 @@ func readParts(
 		err := reserved.Wait(waiting, size)
 		cancel()
 		if err != nil {
-			return parts, ConvertError(err).Err()
+			return parts, otel.ConvertRequestError(err).Err()
 		}
 
 		part, err := in.Read(size)
@@ -134,7 +135,7 @@ func decompressMessage(parts mem.BufferSlice, name string, maxBytes int, reserve
 
 	switch {
 	case memory.IsExhausted(err):
-		return nil, ConvertError(err).Err()
+		return nil, otel.ConvertRequestError(err).Err()
 	case err != nil:
 		return nil, status.Errorf(codes.Internal, "grpc: failed to decompress the message: %v", err)
 	case len(body) > maxBytes:

@@ -1,10 +1,7 @@
 package servers
 
 import (
-	"errors"
-	"fmt"
 	"net/http"
-	"strings"
 
 	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/consumer/consumererror"
@@ -12,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 // maxDecodedBytes is the limit of the memory for the elements of one request. Requests of real
@@ -36,34 +34,9 @@ func ReserveDecoded(reserved *memory.Reservation, body []byte, estimate func([]b
 		err = reserved.Grow(elements + 2*len(body)) // the strings, and the record for the queue
 	}
 	if err != nil {
-		return ConvertError(err).Err()
+		return otel.ConvertRequestError(err).Err()
 	}
 	return nil
-}
-
-// tooLargePrefix distinguishes a request that is too large from one that a rate limit rejects.
-const tooLargePrefix = "request body too large: "
-
-// ConvertError returns the status for a request that could not be read or decoded.
-func ConvertError(err error) *status.Status {
-	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		advice := fmt.Sprintf("the limit is %d bytes; send smaller requests, or raise max_request_body_size", tooLarge.Limit)
-		return status.New(codes.ResourceExhausted, tooLargePrefix+advice)
-	}
-
-	switch {
-	case memory.IsExhausted(err):
-		return status.New(codes.Unavailable, err.Error())
-	case memory.IsTooLarge(err):
-		return status.New(codes.ResourceExhausted, tooLargePrefix+err.Error())
-	}
-	return status.New(codes.InvalidArgument, err.Error())
-}
-
-// IsMemoryError reports whether err is the status of a *memory.Error.
-func IsMemoryError(err error) bool {
-	code := status.Code(err)
-	return code == codes.Unavailable || code == codes.ResourceExhausted
 }
 
 // ConvertConsumerError returns the error of the next component as a status. Unless it is
@@ -87,7 +60,7 @@ func ConvertToHTTP(s *status.Status) int {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 		return http.StatusServiceUnavailable
 	case codes.ResourceExhausted:
-		if strings.Contains(s.Message(), tooLargePrefix) {
+		if otel.IsTooLarge(s) {
 			return http.StatusRequestEntityTooLarge
 		}
 		return http.StatusTooManyRequests

@@ -14,7 +14,6 @@ import (
 	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/config/confignet"
 	"go.opentelemetry.io/collector/config/configtls"
-	"go.opentelemetry.io/collector/receiver"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
@@ -29,9 +28,6 @@ const (
 	requestGrace = 20 * time.Second // for requests in progress
 	streamGrace  = 2 * time.Second  // for senders that have no responses to wait for
 )
-
-// Overlapping marks a factory whose receivers may run beside the one that they replace.
-type Overlapping struct{ receiver.Factory }
 
 // A Host is the component.Host that Servers needs.
 type Host interface {

@@ -10,7 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// A Batch identifies requests that are sent together. It has the fields of otel.Batch.
+// A Batch identifies data that a Store sends together. It is passed in the context, so that the
+// batch fills on disk and not in a processor.
 type Batch struct {
 	Number   uint64        // the same for all parts of a batch
 	Wait     time.Duration // for the remaining parts; 0: this is the last

@@ -9,32 +9,32 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/deliver/writer"
-	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/instrument"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// deliveryCounters count the sent and dropped items of a Set.
+// deliveryCounters count the sent and dropped items of a Store.
 type deliveryCounters struct {
 	failed  map[wire.Signal]*prometheus.CounterVec
 	counter writer.Counter // by unit
 }
 
-// newDeliveryCounters registers the metrics of a Set that has these queues.
-func newDeliveryCounters(cfg Config, queues func() []*signalQueue) *deliveryCounters {
+// newDeliveryCounters registers the metrics of a Store that has these queues.
+func newDeliveryCounters(registry prometheus.Registerer, exporter string, queues func() []*signalQueue) *deliveryCounters {
 	t := &deliveryCounters{failed: map[wire.Signal]*prometheus.CounterVec{}}
-	metrics := promauto.With(cfg.Registry)
+	metrics := promauto.With(registry)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
 			Name:        instrument.FailedPrefix + signal.Items() + "_total",
 			Help:        instrument.FailedHelp,
-			ConstLabels: prometheus.Labels{"exporter": cfg.Exporter},
+			ConstLabels: prometheus.Labels{"exporter": exporter},
 		}, []string{"reason"})
 
 		metrics.NewGaugeFunc(prometheus.GaugeOpts{
 			Name:        "otelcol_exporter_queue_size",
 			Help:        "Requests that wait on disk for the receiver.",
-			ConstLabels: prometheus.Labels{"exporter": cfg.Exporter, "data_type": signal.String()},
+			ConstLabels: prometheus.Labels{"exporter": exporter, "data_type": signal.String()},
 		}, func() float64 { return float64(countRecords(queues(), signal)) })
 	}
 
@@ -89,16 +89,16 @@ func countRecords(queues []*signalQueue, signal wire.Signal) (n int64) {
 }
 
 // addSent counts an accepted request. Items that the reply rejects count as dropped.
-func (d *deliveryCounters) addSent(r wire.Request, reply Reply) {
+func (d *deliveryCounters) addSent(r wire.Request, reply otel.Reply) {
 	if reply.Rejected > 0 {
 		d.addDropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
 	}
-	d.counter.AddSent(string(connect.FindUnit(r.Signal)), r.Items-reply.Rejected, len(r.Body))
+	d.counter.AddSent(string(otel.FindUnit(r.Signal)), r.Items-reply.Rejected, len(r.Body))
 }
 
 func (d *deliveryCounters) addDropped(signal wire.Signal, items int, reason string) {
 	if c := d.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))
 	}
-	d.counter.AddDropped(string(connect.FindUnit(signal)), reason, items, 0)
+	d.counter.AddDropped(string(otel.FindUnit(signal)), reason, items, 0)
 }

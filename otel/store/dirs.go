@@ -6,7 +6,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/divvy-collector/divvy/otel/store/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -17,7 +16,7 @@ const (
 )
 
 // selectDir returns the directory of the queue for a signal and an origin.
-func selectDir(signal wire.Signal, o record.Origin) string {
+func selectDir(signal wire.Signal, o origin) string {
 	switch {
 	case o != "" && signal != wire.Metrics:
 		return signal.String() + "-0"
@@ -39,7 +38,7 @@ func parseDirSignal(dir string) wire.Signal {
 	return 0
 }
 
-// listDirs returns all directories that a Set may have.
+// listDirs returns all directories that a Store may have.
 func listDirs() []string {
 	list := []string{quarantineDir}
 	for _, signal := range wire.Signals {
@@ -56,4 +55,4 @@ func listDirs() []string {
 // backlog, which the receiver would then reject.
 const buckets = 64
 
-func findBucket(o record.Origin) uint64 { return xxhash.Sum64String(string(o)) % buckets }
+func findBucket(o origin) uint64 { return xxhash.Sum64String(string(o)) % buckets }

@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/deliver/writer"
-	"github.com/divvy-collector/divvy/otel/store/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -22,7 +21,7 @@ import (
 const (
 	maxFlight       = 16 << 20 // bytes that wait in the lanes of one queue
 	maxJoined       = 2 << 20  // bytes of a request of several records; half the default limit of gRPC
-	DefaultMaxItems = 3000     // of such a request, unless a Batch sets another limit
+	defaultMaxItems = 3000     // of such a request, unless a Batch sets another limit
 	fullRequest     = 1 << 20  // size of a full request, in the units that Open returns
 )
 
@@ -31,7 +30,7 @@ const (
 // stored.
 const joinAbove = 256
 
-// A signalQueue is one queue of a Set, and its deliver.Signal. Metrics use one lane, since receivers
+// A signalQueue is one queue of a Store, and its deliver.Signal. Metrics use one lane, since receivers
 // reject samples that are older than their newest. Only their backlog is sent concurrently.
 type signalQueue struct {
 	shared   *sharedState
@@ -41,16 +40,16 @@ type signalQueue struct {
 	bodies   memory.BufferPool // of joined requests
 	open     openBatch         // for Settings.Batching
 
-	laneCounters         [buckets]atomic.Uint64        // pick the lane of data without a Batch, so that each origin uses all
-	itemLimit, byteLimit atomic.Int64                  // of a request of several records
-	batched              atomic.Bool                   // data with a Batch has been appended
-	behind               atomic.Bool                   // joinAbove was exceeded since the queue was last empty
-	origin               atomic.Pointer[record.Origin] // of the latest accepted request, or else of the first one
+	laneCounters         [buckets]atomic.Uint64 // pick the lane of data without a Batch, so that each origin uses all
+	itemLimit, byteLimit atomic.Int64           // of a request of several records
+	batched              atomic.Bool            // data with a Batch has been appended
+	behind               atomic.Bool            // joinAbove was exceeded since the queue was last empty
+	origin               atomic.Pointer[origin] // of the latest accepted request, or else of the first one
 }
 
 func newSignalQueue(s *sharedState, dir string) *signalQueue {
 	q := &signalQueue{shared: s, dir: dir, signal: parseDirSignal(dir)}
-	q.itemLimit.Store(DefaultMaxItems)
+	q.itemLimit.Store(defaultMaxItems)
 	q.resetLimits(s.settings.Load().Batching)
 
 	cfg := writer.Config{
@@ -78,7 +77,7 @@ func (q *signalQueue) buildProtocol() writer.Protocol {
 		Queue: deliver.Config{
 			MaxFlight: maxFlight,
 			Merges:    uint8(q.signal),
-			Wait:      record.RemainingWait,
+			Wait:      remainingWait,
 			NoSearch:  true,
 			Unordered: q.signal != wire.Metrics,
 		},
@@ -91,7 +90,7 @@ func (q *signalQueue) buildProtocol() writer.Protocol {
 	isMainQueue := q.dir == selectDir(q.signal, "")
 	if !isMainQueue {
 		p.Queue.Tenant = hashOrigin
-		p.MaxDeniedAge = MaxBarredAge
+		p.MaxDeniedAge = maxBarredAge
 	}
 	if !isMainQueue && q.signal == wire.Metrics {
 		p.Queue.MaxFlight /= 8 // there may be many
@@ -107,8 +106,8 @@ func (q *signalQueue) isQuarantine() bool { return q.dir == quarantineDir }
 
 // hashOrigin returns the name of a record's tenant. An origin may contain secrets.
 func hashOrigin(rec queue.Record) string {
-	e, _ := record.Decode(rec)
-	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(e.Origin)))
+	e, _ := decodeEntry(rec)
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(e.origin)))
 }
 
 // buildSettings returns the settings of the shared writer.
@@ -139,7 +138,7 @@ func (q *signalQueue) buildSettings(from Settings) writer.Settings {
 // configure replaces the settings, and resets the size limit learnt from oversized requests.
 func (q *signalQueue) configure(from, to Settings) {
 	if from.Batching.isEnabled() {
-		q.itemLimit.Store(DefaultMaxItems)
+		q.itemLimit.Store(defaultMaxItems)
 		q.batched.Store(false)
 	}
 	q.resetLimits(to.Batching)
@@ -161,7 +160,7 @@ func (q *signalQueue) resetLimits(b Batching) {
 func (q *signalQueue) run(ctx context.Context) { q.endpoint.Run(ctx, func() bool { return true }) }
 
 // appendEntry writes an entry to the queue.
-func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
+func (q *signalQueue) appendEntry(ctx context.Context, e entry) error {
 	settings := q.shared.settings.Load()
 	now := time.Now().UnixMilli()
 
@@ -177,8 +176,8 @@ func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
 		q.batched.Store(true)
 	}
 
-	if !batched || e.Origin != "" { // such records are not joined
-		batch.Number = q.laneCounters[findBucket(e.Origin)].Add(1)
+	if !batched || e.origin != "" { // such records are not joined
+		batch.Number = q.laneCounters[findBucket(e.origin)].Add(1)
 		batch.Wait = 0
 	}
 	if q.signal == wire.Metrics {
@@ -193,14 +192,14 @@ func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
 		MaxTime: now + batch.Wait.Milliseconds(),
 	}
 	_, maxBytes := settings.Batching.limits()
-	return q.endpoint.Append(ctx, e.EncodeWithin(head, batch.MaxItems, maxBytes)...)
+	return q.endpoint.Append(ctx, e.encodeWithin(head, batch.MaxItems, maxBytes)...)
 }
 
 // Open returns the size of a record as a share of fullRequest: see deliver.Signal.
 func (q *signalQueue) Open(rec queue.Record) (size int, err error) {
-	e, err := record.Decode(rec)
+	e, err := decodeEntry(rec)
 	if q.origin.Load() == nil {
-		q.origin.Store(new(e.Origin))
+		q.origin.Store(new(e.origin))
 	}
 
 	if !q.mayJoin() {
@@ -225,19 +224,19 @@ func (q *signalQueue) mayJoin() bool {
 
 // Post sends records to the exporter as one request.
 func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	e := record.JoinInto(recs, q.bodies.Get)
+	e := joinRecordsInto(recs, q.bodies.Get)
 	if q.shared.settings.Load().Batching.mustSplit(e.Request) { // it was queued under other limits
 		return deliver.Answer{Outcome: deliver.TooLarge, Size: len(e.Body), Text: "the request exceeds max_size"}
 	}
 
-	r := q.shared.cfg.Post(q.restoreOrigin(ctx, e.Origin), e.Request)
+	r := q.shared.next.Post(q.restoreOrigin(ctx, e.origin), e.Request)
 	r.Size = len(e.Body)
 	if r.Outcome != deliver.Taken {
 		return q.handleFailure(recs, r)
 	}
 
-	if e.Origin != "" {
-		q.origin.Store(new(e.Origin))
+	if e.origin != "" {
+		q.origin.Store(new(e.origin))
 	}
 	q.shared.counters.addSent(e.Request, r)
 
@@ -247,21 +246,21 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 	return r.Answer
 }
 
-func (q *signalQueue) restoreOrigin(ctx context.Context, o record.Origin) context.Context {
-	return o.RestoreContext(ctx, q.shared.settings.Load().Defaults)
+func (q *signalQueue) restoreOrigin(ctx context.Context, o origin) context.Context {
+	return o.restoreContext(ctx, q.shared.settings.Load().Needs.Defaults)
 }
 
 // sendProbe sends a request without items to the exporter.
 func (q *signalQueue) sendProbe(ctx context.Context) deliver.Answer {
-	origin := cmp.Or(q.origin.Load(), new(record.Origin))
-	ctx = q.restoreOrigin(ctx, *origin)
-	return q.shared.cfg.Post(ctx, wire.Request{Signal: cmp.Or(q.signal, wire.Traces)}).Answer
+	o := cmp.Or(q.origin.Load(), new(origin))
+	ctx = q.restoreOrigin(ctx, *o)
+	return q.shared.next.Post(ctx, wire.Request{Signal: cmp.Or(q.signal, wire.Traces)}).Answer
 }
 
 // Cut returns each of several records as a piece, or the halves of one.
 func (q *signalQueue) Cut(recs []queue.Record) (pieces []deliver.Piece, err error) {
 	if len(recs) == 1 {
-		recs = record.Join(recs).EncodeParts(recs[0], int(recs[0].Items)-1)
+		recs = joinRecords(recs).encodeParts(recs[0], int(recs[0].Items)-1)
 	}
 
 	for _, rec := range recs {
@@ -276,19 +275,19 @@ func (q *signalQueue) Join(pieces []deliver.Piece) queue.Record {
 	for i, p := range pieces {
 		recs[i] = p.Of.(queue.Record)
 	}
-	return record.Join(recs).Encode(recs[0])
+	return joinRecords(recs).encode(recs[0])
 }
 
 // Name describes a piece without decoding it.
 func (q *signalQueue) Name(p deliver.Piece) string {
-	e, _ := record.Decode(p.Of.(queue.Record))
+	e, _ := decodeEntry(p.Of.(queue.Record))
 	return fmt.Sprintf("%s of %s, %d items", e.Signal, time.UnixMilli(p.Time).Format(time.RFC3339), e.Items)
 }
 
 // Dropped counts dropped records.
 func (q *signalQueue) Dropped(recs []queue.Record, reason string) {
 	for _, rec := range recs {
-		e, _ := record.Decode(rec)
+		e, _ := decodeEntry(rec)
 		q.shared.counters.addDropped(e.Signal, e.Items, reason)
 	}
 }

@@ -6,55 +6,35 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
-	"github.com/divvy-collector/divvy/otel/store/record"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// A Reply is the result of sending a request. It has the fields of otel.Reply.
-type Reply struct {
-	deliver.Answer
-	Rejected   int    // items that the receiver has dropped from an accepted request
-	DropReason string // of these items, as a label value; empty: "partial_success"
-
-	// Stored is the part of a rejected request that the receiver has kept.
-	Stored Extent
-}
-
-// An Extent is how much of a rejected request a receiver has stored.
-type Extent uint8
-
-// The extents.
-const (
-	StoredUnknown Extent = iota
-	StoredNothing        // it could not decode the request, or has rolled it back
-	StoredValid          // all valid items, as Loki and Mimir do
-)
-
-// MaxBarredAge is the age at which a request is quarantined if the receiver denies access to its
+// maxBarredAge is the age at which a request is quarantined if the receiver denies access to its
 // origin.
-const MaxBarredAge = 10 * time.Minute
+const maxBarredAge = 10 * time.Minute
 
 // handleFailure decides whether records that the receiver has not accepted are retried, split or dropped.
 // After an internal error each is sent alone, so that package writer can quarantine the cause.
-func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer {
-	e, _ := record.Decode(recs[0])
+func (q *signalQueue) handleFailure(recs []queue.Record, r otel.Reply) deliver.Answer {
+	e, _ := decodeEntry(recs[0])
 	r = narrowLimit(r)
 	a := r.Answer
 
 	isJoined := len(recs) > 1
 	switch {
-	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
+	case a.Outcome == deliver.Rejected && r.Stored == otel.StoredValid && r.Rejected > 0:
 		r.DropReason = cmp.Or(r.DropReason, r.Code, "partial_success")
-		q.shared.counters.addSent(record.Join(recs).Request, r)
+		q.shared.counters.addSent(joinRecords(recs).Request, r)
 		a.Outcome = deliver.Stored
 		a.Code = r.DropReason
 	case isJoined && a.Outcome == deliver.TooLarge:
-		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
+		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(joinRecords(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
 	case isJoined && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
 		isJoined && (a.Broken || a.Limited != 0):
 		a.Outcome = deliver.Divide
-	case a.Outcome == deliver.Rejected && r.Stored == StoredNothing && e.Items > 1 && hasSeveralTargets(e.Request),
+	case a.Outcome == deliver.Rejected && r.Stored == otel.StoredNothing && e.Items > 1 && hasSeveralTargets(e.Request),
 		a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge:
@@ -73,7 +53,7 @@ func hasSeveralTargets(r wire.Request) bool {
 }
 
 // narrowLimit keeps a limit on some series or streams from pausing all requests, as a rate limit does.
-func narrowLimit(r Reply) Reply {
+func narrowLimit(r otel.Reply) otel.Reply {
 	if !r.Throttled {
 		return r
 	}
@@ -83,7 +63,7 @@ func narrowLimit(r Reply) Reply {
 		r.Limited = 1 // a request is not divided into streams, so any number stands for it
 	case deliver.SeriesLimit:
 		r.Answer = deliver.Answer{Outcome: deliver.Rejected, Code: r.Code, Text: r.Text, Failure: r.Failure}
-		r.Stored = StoredValid
+		r.Stored = otel.StoredValid
 		r.Rejected = 1 // a lower bound, since the response names one series
 	}
 	return r
@@ -92,9 +72,9 @@ func narrowLimit(r Reply) Reply {
 // mayRepeatParts reports whether the records of a rejected request are sent again one by one. OTLP
 // forbids a retry, since the receiver may have stored the valid items. It is allowed where it
 // causes no duplicates, and where divvy has joined requests that the user has not batched.
-func (q *signalQueue) mayRepeatParts(stored Extent) bool {
-	if stored != StoredUnknown {
-		return stored == StoredNothing
+func (q *signalQueue) mayRepeatParts(stored otel.Extent) bool {
+	if stored != otel.StoredUnknown {
+		return stored == otel.StoredNothing
 	}
 	return q.signal == wire.Metrics || !q.batched.Load()
 }

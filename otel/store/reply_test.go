@@ -8,7 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
-	"github.com/divvy-collector/divvy/otel/store/record"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -18,7 +18,7 @@ func TestFailedRequestIsRetriedSplitOrDropped(t *testing.T) {
 		q := &signalQueue{dir: "traces", signal: wire.Traces}
 		recs := slices.Repeat([]queue.Record{{Kind: uint8(wire.Traces), Items: 1}}, records)
 
-		if got := q.handleFailure(recs, Reply{Answer: a}).Outcome; got != want {
+		if got := q.handleFailure(recs, otel.Reply{Answer: a}).Outcome; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -41,10 +41,10 @@ func TestRolledBackMetricsAreDividedByTarget(t *testing.T) {
 			r.ScopeMetrics().AppendEmpty().Metrics().AppendEmpty().SetEmptyGauge().DataPoints().AppendEmpty()
 		}
 		body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(metrics)
-		rec := record.Entry{Signal: wire.Metrics, Items: len(instances), Body: body}.Encode(queue.Record{})
+		rec := entry{Signal: wire.Metrics, Items: len(instances), Body: body}.encode(queue.Record{})
 
 		q := &signalQueue{signal: wire.Metrics}
-		rejection := Reply{Outcome: deliver.Rejected, Stored: StoredNothing}
+		rejection := otel.Reply{Outcome: deliver.Rejected, Stored: otel.StoredNothing}
 		if got := q.handleFailure([]queue.Record{rec}, rejection).Outcome; got != want {
 			t.Errorf("%v: got %s, want %s", instances, got, want)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
-	"github.com/divvy-collector/divvy/otel/store/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -21,16 +20,16 @@ var errOrigin = errors.New("records with an origin are not joined in this queue"
 
 // ListRuns implements deliver.Splitter.
 func (s metricsSplitter) ListRuns(list []deliver.Run, rec queue.Record) ([]deliver.Run, error) {
-	e, err := record.Decode(rec)
+	e, err := decodeEntry(rec)
 	if err != nil {
 		return list, err
 	}
-	if e.Origin != "" && !s.hasTenants {
+	if e.origin != "" && !s.hasTenants {
 		return list, errOrigin
 	}
 
 	for instance, part := range e.ByInstance() {
-		key := xxhash.Sum64String(string(e.Origin) + "\xff" + instance)
+		key := xxhash.Sum64String(string(e.origin) + "\xff" + instance)
 		list = append(list, deliver.Run{Series: key, Weight: part.Items})
 	}
 	return list, nil
@@ -38,7 +37,7 @@ func (s metricsSplitter) ListRuns(list []deliver.Run, rec queue.Record) ([]deliv
 
 // Split implements deliver.Splitter.
 func (metricsSplitter) Split(rec queue.Record, targets []int, n int) ([]queue.Record, error) {
-	e, err := record.Decode(rec)
+	e, err := decodeEntry(rec)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +53,7 @@ func (metricsSplitter) Split(rec queue.Record, targets []int, n int) ([]queue.Re
 
 	recs := make([]queue.Record, n)
 	for i, r := range requests {
-		recs[i] = record.Entry{Request: r, Origin: e.Origin}.Encode(queue.Record{})
+		recs[i] = entry{Request: r, origin: e.origin}.encode(queue.Record{})
 	}
 	return recs, nil
 }

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Status returns the state of all queues, combined into one endpoint.
-func (s *Set) Status(now time.Time) deliver.Status {
+func (s *Store) Status() []deliver.Status { return []deliver.Status{s.sumStatus(time.Now())} }
+
+func (s *Store) sumStatus(now time.Time) deliver.Status {
 	sum := s.primary.loadStatus(now)
 	totals := s.counters.counter.Totals()
 
@@ -48,7 +50,7 @@ func (q *signalQueue) loadStatus(now time.Time) deliver.Status {
 
 	for _, backlogs := range [][]status.Backlog{s.Held, s.Stranded, s.Lost} {
 		for i := range backlogs {
-			backlogs[i].SignalUnit = string(connect.FindUnit(q.signal))
+			backlogs[i].SignalUnit = string(otel.FindUnit(q.signal))
 		}
 	}
 	return s
@@ -56,7 +58,7 @@ func (q *signalQueue) loadStatus(now time.Time) deliver.Status {
 
 // countSignals returns the counts of the signals that have any. The quarantine mixes signals, so
 // its unit is "items".
-func (s *Set) countSignals() (list []status.SignalCounts) {
+func (s *Store) countSignals() (list []status.SignalCounts) {
 	byUnit := map[string]status.SignalCounts{}
 	for unit, counts := range s.counters.counter.ByTenant() {
 		c := status.SignalCounts{Sent: counts.Sent.Items}
@@ -67,7 +69,7 @@ func (s *Set) countSignals() (list []status.SignalCounts) {
 	}
 
 	for _, q := range s.listQueues() {
-		unit := string(connect.FindUnit(q.signal))
+		unit := string(otel.FindUnit(q.signal))
 		if q.isQuarantine() {
 			unit = ""
 		}
@@ -89,19 +91,19 @@ func (s *Set) countSignals() (list []status.SignalCounts) {
 }
 
 // History returns the delivery history of the last hour.
-func (s *Set) History(name string) []status.Point {
+func (s *Store) History(name string) []status.Point {
 	return deliver.Endpoints{s.primary.endpoint.Main()}.History(name)
 }
 
 // Opened reports whether all queues are open, so that accepted data survives a crash and Status is
 // complete.
-func (s *Set) Opened() bool {
+func (s *Store) Opened() bool {
 	isClosed := func(q *signalQueue) bool { return !q.endpoint.IsOpen() }
 	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listQueues(), isClosed)
 }
 
 // Health returns the error that blocks delivery, or nil, and the time since which that state holds.
-func (s *Set) Health() (since time.Time, err error) {
+func (s *Store) Health() (since time.Time, err error) {
 	for _, q := range s.listQueues() {
 		at, side, reason := q.endpoint.Fault()
 		switch {

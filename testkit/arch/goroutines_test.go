@@ -16,8 +16,8 @@ var outsideComponents = []string{
 // plainWaitGroups lists the files that may have a sync.WaitGroup, with the reason.
 var plainWaitGroups = map[string]string{
 	"components/exporter/exportercore/exporter.go": "it counts requests, and starts no goroutine",
-	"otel/connect/switch.go":                       "it counts calls, and starts no goroutine",
-	"cluster/schedule/alarm_linux.go":              "its goroutine only passes on the signal of a timer",
+	"otel/switch.go":                  "it counts calls, and starts no goroutine",
+	"cluster/schedule/alarm_linux.go": "its goroutine only passes on the signal of a timer",
 }
 
 func TestComponentsStartOnlySupervisedGoroutines(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	logpush "github.com/divvy-collector/divvy/logs/push"
 	"github.com/divvy-collector/divvy/metrics/remotewrite"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/profiles"
@@ -188,13 +189,12 @@ const itemsPerExport = 20
 
 func newOTLPSignal(kind wire.Signal, encode func([]item) ([]byte, error)) signal {
 	start := func(t *testing.T, r *receiver) func([]item) {
-		settings := store.Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Headers: []string{"tenant"}}
-		set := store.NewSet(store.Config{URL: receiverURL, Dir: "data", FS: vfs.NewMem(), Post: r.postOTLP}, settings)
-		r.status = func() deliver.Status { return set.Status(time.Now()) }
-		runUntilEnd(t, func(ctx context.Context) error {
-			set.Run(ctx, func() {}, func() {})
-			return nil
-		})
+		settings := store.Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: store.Needs{Headers: []string{"tenant"}}}
+		exporter := otel.NewGate("exporter")
+		exporter.Open(otel.Input{Encoded: r.postOTLP})
+		s := store.New(store.Config{URL: receiverURL, Dir: "data", FS: vfs.NewMem()}, exporter, settings)
+		r.status = func() deliver.Status { return s.Status()[0] }
+		runUntilEnd(t, s.Run)
 
 		return func(items []item) {
 			ctx := t.Context()
@@ -205,7 +205,7 @@ func newOTLPSignal(kind wire.Signal, encode func([]item) ([]byte, error)) signal
 			for part := range slices.Chunk(items, itemsPerExport) {
 				body, err := encode(part)
 				check(t, err)
-				check(t, set.Append(ctx, wire.Request{Signal: kind, Items: len(part), Body: body}))
+				check(t, s.Gate().Forward(ctx, wire.Request{Signal: kind, Items: len(part), Body: body}))
 			}
 		}
 	}
@@ -220,7 +220,7 @@ func newOTLPSignal(kind wire.Signal, encode func([]item) ([]byte, error)) signal
 }
 
 // postOTLP stands for an exporter with its default timeout.
-func (r *receiver) postOTLP(ctx context.Context, request wire.Request) store.Reply {
+func (r *receiver) postOTLP(ctx context.Context, request wire.Request) otel.Reply {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 
@@ -232,7 +232,7 @@ func (r *receiver) postOTLP(ctx context.Context, request wire.Request) store.Rep
 	if outcome == deliver.Refused {
 		outcome = deliver.Rejected
 	}
-	return store.Reply{Answer: reply.Answer(outcome, deliver.Unnamed)}
+	return otel.Reply{Answer: reply.Answer(outcome, deliver.Unnamed)}
 }
 
 func encodeSpans(items []item) ([]byte, error) {

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/collector/receiver/receiverhelper"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -59,7 +60,7 @@ func OTLP() receiver.Factory {
 		return in, in.configureOnce(s, cfg)
 	}
 
-	return servers.Overlapping{Factory: receiver.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,
+	return otel.OverlappingFactory{Factory: receiver.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,
 		receiver.WithMetrics(createMetrics, upstream.MetricsStability()),
 		receiver.WithLogs(createLogs, upstream.LogsStability()),
 		receiver.WithTraces(createTraces, upstream.TracesStability()),

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/decodesize"
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -58,7 +58,7 @@ func decodeRequest[R exportRequest](
 
 	invalid, isPartial := errors.AsType[*otlpjson.PartialError](err)
 	if err != nil && !isPartial {
-		return decoded, nil, servers.ConvertError(err).Err()
+		return decoded, nil, otel.ConvertRequestError(err).Err()
 	}
 	return decoded, invalid, nil
 }
@@ -75,7 +75,7 @@ func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) 
 	case !ok:
 		return request, nil
 	case bytes > maxRoughBytes:
-		message := connect.SelectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces)
+		message := otel.SelectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces)
 		return request, message.Estimate
 	}
 	return request, func([]byte) (int, error) { return bytes, nil }
@@ -94,15 +94,15 @@ func (in *otlpReceiver) consumeRequest(
 ) (invalid *otlpjson.PartialError, err error) {
 	ctx = telemetry.WithSender(ctx)
 
-	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(connect.Forwarder); ok {
+	if next, ok := otel.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(otel.Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
 			// A later component may decode the request.
 			if err := servers.ReserveDecoded(reserved, r.body, estimate); err != nil {
 				return nil, err
 			}
 
-			start := connect.SelectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
-			end := connect.SelectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
+			start := otel.SelectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
+			end := otel.SelectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
 			err = forwardAndCount(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end)
 			return nil, servers.ConvertConsumerError(err)
 		}
@@ -110,7 +110,7 @@ func (in *otlpReceiver) consumeRequest(
 
 	invalid, err = in.consumeDecoded(ctx, r, reserved)
 	if invalid != nil && err == nil {
-		invalid.CountAsFailed(accounting.FromContext(in.Context()), connect.FindUnit(r.signal))
+		invalid.CountAsFailed(accounting.FromContext(in.Context()), otel.FindUnit(r.signal))
 	}
 	return invalid, servers.ConvertConsumerError(err)
 }

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/divvy-collector/divvy/base/memory"
-	"github.com/divvy-collector/divvy/otel/connect"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/otlpjson"
@@ -99,7 +99,7 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 			request := encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}
 			invalid, err = in.consumeRequest(r.Context(), request, &reserved)
 		} else {
-			err = servers.ConvertError(err).Err()
+			err = otel.ConvertRequestError(err).Err()
 		}
 		if err != nil {
 			s := status.Convert(err)
@@ -118,7 +118,7 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 
 // writePartialSuccess writes the response to a request in JSON of which some items are invalid.
 func writePartialSuccess(w io.Writer, signal wire.Signal, invalid *otlpjson.PartialError) {
-	rejected := connect.SelectBySignal(signal, "rejectedDataPoints", "rejectedLogRecords", "rejectedSpans")
+	rejected := otel.SelectBySignal(signal, "rejectedDataPoints", "rejectedLogRecords", "rejectedSpans")
 	fields := map[string]string{rejected: strconv.Itoa(invalid.Items), "errorMessage": invalid.Error()}
 	_ = json.NewEncoder(w).Encode(map[string]any{"partialSuccess": fields})
 }

@@ -1,0 +1,143 @@
+package runner
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/component"
+
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/listener"
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/instrument"
+)
+
+// Config holds the settings that are fixed while a Runner runs.
+type Config struct {
+	Name     string                   // of the component
+	Factory  func() component.Factory // called for each instance, since factories cache their components
+	Log      *slog.Logger
+	Registry prometheus.Registerer
+	Detail   bool            // request metrics have a series for each peer
+	Stored   bool            // a store.Store counts dropped items, so failed attempts are not counted
+	Next     *otel.Outlet    // the output of the component
+	Report   func(error)     // receives the component's error, or nil when it is healthy
+	Memory   *memory.Account // the component gets it from its host
+}
+
+// A Blueprint is the replaceable configuration of a component.
+type Blueprint struct {
+	Config     component.Config
+	Extensions []*Extension // referenced by Config
+}
+
+// A Runner runs one component, and replaces it when its Blueprint changes.
+type Runner struct {
+	cfg     Config
+	desired *cell.Cell[Blueprint]
+	gate    *otel.Gate
+
+	telemetry  component.TelemetrySettings // set by Run
+	sockets    listener.Sockets
+	hasStarted atomic.Bool
+}
+
+// New returns a Runner that does not run yet.
+func New(cfg Config, b Blueprint) *Runner {
+	r := &Runner{cfg: cfg, desired: cell.New(b), gate: otel.NewGate(cfg.Name)}
+	if cfg.Stored {
+		r.gate.SetExporterID(component.NewIDWithName(cfg.Factory().Type(), cfg.Name).String())
+	}
+	return r
+}
+
+// Gate returns the Gate of the component. It stays the same when the component is replaced.
+func (r *Runner) Gate() *otel.Gate { return r.gate }
+
+// HasStarted reports whether Run has tried to start the component.
+func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }
+
+// Replace sets a new Blueprint. It does not wait for the new component to start.
+func (r *Runner) Replace(b Blueprint) { r.desired.Set(b) }
+
+// Run runs the component of the latest Blueprint until ctx is done.
+func (r *Runner) Run(ctx context.Context) error {
+	cfg := instrument.Config{Log: r.cfg.Log, Registry: r.cfg.Registry, Detail: r.cfg.Detail, Stored: r.cfg.Stored}
+	if r.cfg.Next != nil {
+		cfg.Ledger = r.cfg.Next.Flow.Ledger()
+	}
+	t, unregister, err := instrument.NewTelemetry(cfg)
+	defer unregister()
+	if err != nil {
+		return err
+	}
+	r.telemetry = t
+
+	replacer := newReplacer(ctx, r.cfg.Factory(), &r.sockets, r.cfg.Log)
+	defer replacer.close()
+	defer r.gate.Close()
+
+	lastLogged := ""
+	retry := backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}
+	for ctx.Err() == nil {
+		b, changed := r.desired.Get()
+		status := &instanceStatus{report: r.cfg.Report}
+		next, err := replacer.startNext(func() (instance, error) { return r.startInstance(ctx, b, status) })
+		r.hasStarted.Store(true)
+		status.finishStart(err)
+
+		var retryTimer <-chan time.Time
+		if err == nil {
+			r.gate.Open(next.in)
+			replacer.commit(next)
+			lastLogged = ""
+			retry.Reset()
+		} else {
+			if err.Error() != lastLogged && ctx.Err() == nil {
+				lastLogged = err.Error()
+				r.cfg.Log.Error("cannot start, trying again", "err", err)
+			}
+			retryTimer = time.After(retry.Next())
+		}
+
+		select {
+		case <-retryTimer:
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// startInstance waits for the extensions of b, and then creates and starts its component.
+func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *instanceStatus) (instance, error) {
+	h := instanceHost{
+		extensions: map[component.ID]component.Component{},
+		onStatus:   status.set,
+		sockets:    &r.sockets,
+		memory:     r.cfg.Memory,
+	}
+	for _, e := range b.Extensions {
+		if err := e.waitUntilStarted(ctx); err != nil {
+			return instance{}, err
+		}
+		h.extensions[e.ID] = e.instance.parts[0]
+	}
+
+	f := r.cfg.Factory()
+	inst, err := createInstance(f, instanceSettings{
+		id:        component.NewIDWithName(f.Type(), r.cfg.Name),
+		telemetry: r.telemetry,
+		config:    b.Config,
+		next:      r.cfg.Next.AsInput(),
+	})
+	if err != nil {
+		return instance{}, err
+	}
+	return inst, inst.start(context.WithoutCancel(ctx), h)
+}
