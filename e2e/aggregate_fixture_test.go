@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
@@ -209,7 +209,7 @@ func (a *aggregateCluster) watchProblems(name string) (stop func()) {
 	d := a.node(name)
 	seen := map[string]bool{}
 	return a.repeat(time.Second, func() {
-		var status struct{ Problems []report.Problem }
+		var status struct{ Problems []fleet.Problem }
 		code, body := d.get("/api/v0/fleet/status")
 		if err := json.Unmarshal([]byte(body), &status); err != nil {
 			a.t.Errorf("the status of %s has the code %d: %v", name, code, err)
@@ -226,9 +226,9 @@ func (a *aggregateCluster) watchProblems(name string) (stop func()) {
 
 // isAboutPods reports whether a problem is a scrape that has timed out on a busy machine, or a change
 // of the pods that not all nodes have discovered yet.
-func (a *aggregateCluster) isAboutPods(p report.Problem) bool {
+func (a *aggregateCluster) isAboutPods(p fleet.Problem) bool {
 	isUndiscovered := strings.HasSuffix(p.Text, "compare the discovered targets of these nodes")
-	return p.About == report.AboutTargets || (isUndiscovered && a.shop.hasJustChanged())
+	return p.About == fleet.AboutTargets || (isUndiscovered && a.shop.hasJustChanged())
 }
 
 // awaitGoodStatus waits until divvy fleet status exits with 0. A problem of prometheus.aggregate lasts

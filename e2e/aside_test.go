@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
@@ -165,7 +166,7 @@ func (c *cluster) listTargets(name string, n int) {
 func (c *cluster) awaitProblem(pattern string) {
 	c.t.Helper()
 	c.waitUntil(takeoverTimeout, "the status matches "+pattern, func() bool {
-		var f report.Fleet
+		var f fleet.Status
 		_, body := c.node("a").get("/api/v0/fleet/status")
 		c.wait(time.Second)
 		return json.Unmarshal([]byte(body), &f) == nil && slices.ContainsFunc(f.Verdict, regexp.MustCompile(pattern).MatchString)

@@ -19,7 +19,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/testkit/testbed"
 )
@@ -202,7 +202,7 @@ func (b *backlogCluster) endOutage(first string) {
 }
 
 // readReport returns the node's report about itself, or the zero value if it does not respond.
-func (d *divvy) readReport() (node report.Node) {
+func (d *divvy) readReport() (node fleet.Node) {
 	d.fx.t.Helper()
 	if code, body := d.get("/api/v0/fleet/node"); code == http.StatusOK && body != "" {
 		if err := json.Unmarshal([]byte(body), &node); err != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const (
@@ -94,8 +94,8 @@ prometheus.scrape "fleet" {
 }
 
 // fetchCoverage returns a node's report on coverageComponent.
-func (c *cluster) fetchCoverage(node string) report.Coverage {
-	var list []report.Coverage
+func (c *cluster) fetchCoverage(node string) fleet.Coverage {
+	var list []fleet.Coverage
 	_, body := c.node(node).get("/api/v0/fleet/coverage")
 	_ = json.Unmarshal([]byte(body), &list) // a failed request leaves the list empty
 	for _, v := range list {
@@ -103,12 +103,12 @@ func (c *cluster) fetchCoverage(node string) report.Coverage {
 			return v
 		}
 	}
-	return report.Coverage{}
+	return fleet.Coverage{}
 }
 
 // fetchDigest returns a node's digest of its targets.
 func (c *cluster) fetchDigest(node string) string {
-	var n report.Node
+	var n fleet.Node
 	_, body := c.node(node).get("/api/v0/fleet/node")
 	_ = json.Unmarshal([]byte(body), &n)
 	for _, d := range n.Targets {

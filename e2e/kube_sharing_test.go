@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/testkit/kubetest"
 	"github.com/divvy-collector/divvy/testkit/receivers/pyroscope"
 	"github.com/divvy-collector/divvy/testkit/testbed"
@@ -46,7 +46,7 @@ func (k *kubeCluster) createPodsOnHosts(from, to int) {
 
 // awaitCopies waits until the nodes together list each target that often. Each of them must then
 // report that all pods are scraped once.
-func (k *kubeCluster) awaitCopies(copies int, nodes ...string) (f report.Fleet) {
+func (k *kubeCluster) awaitCopies(copies int, nodes ...string) (f fleet.Status) {
 	k.t.Helper()
 	k.waitUntil(lingerTimeout, fmt.Sprintf("each target is listed %d times", copies), func() bool {
 		k.wait(time.Second)
@@ -144,7 +144,7 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k.start("a", "b", "c", "d")
 	k.awaitPodsScraped(watchDelay+2*slotInterval, 0, sharedPods)
 	f := k.awaitCopies(2, "a", "b", "c", "d")
-	if sum := report.SumTraffic(f.Nodes); sum.Host == 0 || sum.Zone == 0 || sum.Across+sum.Unknown > 0 || f.Nodes[3].Zone != "z1" {
+	if sum := fleet.SumTraffic(f.Nodes); sum.Host == 0 || sum.Zone == 0 || sum.Across+sum.Unknown > 0 || f.Nodes[3].Zone != "z1" {
 		t.Errorf("the traffic is %+v, and d is in zone %q", sum, f.Nodes[3].Zone)
 	}
 	holders := k.findPodOwners()

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // readFleet returns the status of the fleet as d reports it.
-func (d *divvy) readFleet() (f report.Fleet) {
+func (d *divvy) readFleet() (f fleet.Status) {
 	d.fx.t.Helper()
 	_, body := d.get("/api/v0/fleet/status")
 	if err := json.Unmarshal([]byte(body), &f); err != nil {
@@ -60,8 +60,8 @@ func rollOutLocality(t *testing.T, old release) {
 		return n
 	}
 	from := c.startAndWarmUp(names...)
-	if n, f := countAcross(), c.node("c").readFleet(); n < clusterTargets/2 || report.SumTraffic(f.Nodes).Across == 0 {
-		t.Errorf("%d targets cross zones beside older nodes, with the traffic %+v", n, report.SumTraffic(f.Nodes))
+	if n, f := countAcross(), c.node("c").readFleet(); n < clusterTargets/2 || fleet.SumTraffic(f.Nodes).Across == 0 {
+		t.Errorf("%d targets cross zones beside older nodes, with the traffic %+v", n, fleet.SumTraffic(f.Nodes))
 	}
 	for _, name := range names[:2] {
 		c.node(name).stop()
@@ -70,8 +70,8 @@ func rollOutLocality(t *testing.T, old release) {
 	}
 	c.wait(2 * slotInterval)
 	c.checkExactlyOnce(from)
-	if n, f := countAcross(), c.node("a").readFleet(); n > 0 || report.SumTraffic(f.Nodes).Across > 0 || report.SumTraffic(f.Nodes).Zone == 0 || len(f.Verdict) > 0 {
-		t.Errorf("%d targets cross zones, with the traffic %+v and the verdict %q", n, report.SumTraffic(f.Nodes), f.Verdict)
+	if n, f := countAcross(), c.node("a").readFleet(); n > 0 || fleet.SumTraffic(f.Nodes).Across > 0 || fleet.SumTraffic(f.Nodes).Zone == 0 || len(f.Verdict) > 0 {
+		t.Errorf("%d targets cross zones, with the traffic %+v and the verdict %q", n, fleet.SumTraffic(f.Nodes), f.Verdict)
 	}
 	if _, page := c.node("a").get("/clustering"); !strings.Contains(page, "No scrape is known to cross zones") {
 		t.Error("the page does not show the traffic")

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/testkit/testbed"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
@@ -40,7 +40,7 @@ func (c *cluster) pauseInTurn(names []string, pause, period time.Duration, round
 
 // listProblemCodes returns the codes in the status of a node, or false if it does not respond.
 func (d *divvy) listProblemCodes() (codes []condition.Code, ok bool) {
-	var f report.Fleet
+	var f fleet.Status
 	_, body := d.get("/api/v0/fleet/status")
 	if err := json.Unmarshal([]byte(body), &f); err != nil {
 		return nil, false

@@ -18,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -33,7 +34,7 @@ type Fleet interface {
 	ui.Fleet
 
 	// Node returns this node's own report.
-	Node() report.Node
+	Node() fleet.Node
 }
 
 // A dropFinder is a Fleet that finds the targets that rules drop.
@@ -48,7 +49,7 @@ type shapeSampler interface {
 
 // A surveyor is a Fleet that describes the metrics of all nodes.
 type surveyor interface {
-	SurveySeries(context.Context, volume.SurveyQuery) (volume.Survey, []report.Silent, error)
+	SurveySeries(context.Context, volume.SurveyQuery) (volume.Survey, []fleet.Silent, error)
 }
 
 // addScope sends Config.ScopeNote in the header Divvy-Scope.

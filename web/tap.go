@@ -8,7 +8,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/pipeline"
 )
@@ -19,7 +19,7 @@ const tapPath = "/api/v0/web/debug/-/fleet/"
 
 // A tapper is a Fleet that reads the live data of all nodes.
 type tapper interface {
-	PollTap(context.Context, tap.Request) ([]tap.Item, []report.Silent, error)
+	PollTap(context.Context, tap.Request) ([]tap.Item, []fleet.Silent, error)
 }
 
 // serveTap streams a line of JSON for each item that passes a component on any node.

@@ -1,5 +1,5 @@
 // Package condition describes faults as values. The place where a fault arises reports a Condition.
-// Package fleet/report groups the conditions of all nodes by their fields, looks up the severity and
+// Package fleet groups the conditions of all nodes by their fields, looks up the severity and
 // the runbook by their Code, and writes the sentence last.
 //
 // Invariant: no decision depends on the wording of Condition.Detail. It only tells causes apart: see FindReason.

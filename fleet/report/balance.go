@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Balances holds the item counts of components, summed over all nodes. It is the response of
@@ -13,7 +14,7 @@ type Balances struct {
 	Nodes      int                  `json:"nodes"`  // number of nodes that responded
 	Window     time.Duration        `json:"window"` // of the rates
 	Components []accounting.Balance `json:"components"`
-	Silent     []Silent             `json:"silent"`
+	Silent     []fleet.Silent       `json:"silent"`
 }
 
 // Balances returns the balances that q selects.
@@ -26,7 +27,7 @@ func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
 		Nodes:      len(polled.responses),
 		Window:     q.Window,
 		Components: accounting.Merge(polled.values()),
-		Silent:     nonNil(polled.silent),
+		Silent:     fleet.NonNil(polled.silent),
 	}
 }
 
@@ -52,7 +53,7 @@ func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
 // backlog that a new process works off in its first seconds.
 func (r *Reporter) findRateSpan(q accounting.Query, now time.Time) time.Duration {
 	longest := r.findUptime(now)
-	for _, m := range r.timeline.historyView().Members() {
+	for _, m := range r.observer.HistoryView().Members() {
 		if m.Serves(now) && !m.From.IsZero() {
 			longest = max(longest, now.Sub(m.From))
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -71,7 +72,7 @@ func BenchmarkOpenPage(b *testing.B) {
 			for b.Loop() {
 				a.local.inventory = cachedValue[inventory]{}
 				a.local.summary = cachedValue[inventory]{}
-				a.nodes = cachedValue[pollResult[Node]]{}
+				a.nodes = cachedValue[pollResult[fleet.Node]]{}
 				a.pager.pages.entries = nil
 				a.pager.parts.entries = nil
 				a.Fleet(b.Context())
@@ -90,6 +91,7 @@ func BenchmarkPageWarm(b *testing.B) {
 	a := w.nodes["a"]
 	now := time.Now()
 	a.cfg.Now = func() time.Time { return now }
+	a.applyConfig()
 	for b.Loop() {
 		a.pager.pages.entries, a.pager.parts.entries = nil, nil
 		if _, err := a.Targets(context.Background(), Query{Matchers: `{app=~"app-1.*"}`, Sort: "-duration"}); err != nil {

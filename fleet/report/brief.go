@@ -7,14 +7,15 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically
 // to detect differences.
 type brief struct {
-	Digests []Digest `json:"digests"`
-	View    string   `json:"view"`   // hash of the current and announced ownership
-	Config  string   `json:"config"` // hash of the configuration
+	Digests []fleet.Digest `json:"digests"`
+	View    string         `json:"view"`   // hash of the current and announced ownership
+	Config  string         `json:"config"` // hash of the configuration
 
 	Overview   overview `json:"overview"`
 	HasOutages bool     `json:"has_outages,omitempty"`

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Each node publishes the checksum of its brief, which its pulses carry to its watchers. While no
@@ -32,7 +34,7 @@ func (b brief) computeChecksum() uint64 {
 }
 
 // isCurrent reports whether c has the latest brief of each peer, and of no other one.
-func (c briefCache) isCurrent(peers []Peer, lookUp func(node string) uint64) bool {
+func (c briefCache) isCurrent(peers []fleet.Peer, lookUp func(node string) uint64) bool {
 	if len(c.briefs) != len(peers)+1 {
 		return false
 	}
@@ -47,7 +49,7 @@ func (c briefCache) isCurrent(peers []Peer, lookUp func(node string) uint64) boo
 }
 
 // pollWatched returns the briefs of this node and of the watched peers.
-func (e *briefExchange) pollWatched(ctx context.Context, peers []Peer) pollResult[brief] {
+func (e *briefExchange) pollWatched(ctx context.Context, peers []fleet.Peer) pollResult[brief] {
 	c := e.cache
 	if c.isCurrent(peers, e.cfg.LookUpChecksum) && c.checksums[0] == e.buildBrief().computeChecksum() {
 		return pollResult[brief]{responses: slices.Clone(c.briefs)}

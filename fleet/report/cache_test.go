@@ -22,6 +22,7 @@ func (tc *testCluster) connectChecksums() {
 			}
 			return sums[node].Load()
 		}
+		h.applyConfig()
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const (
@@ -27,10 +29,10 @@ const (
 type checkResult struct {
 	at       time.Time
 	scope    scope
-	coverage []Coverage
-	silent   int     // number of divvy nodes that did not respond
-	drift    []Drift // the persistent differences
-	pairs    []PairCoverage
+	coverage []fleet.Coverage
+	silent   int           // number of divvy nodes that did not respond
+	drift    []fleet.Drift // the persistent differences
+	pairs    []fleet.PairCoverage
 
 	hasSeenRollout bool // the configurations have differed in this check or an earlier one
 }
@@ -67,7 +69,7 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 
 	now := c.cfg.Now()
 	view := c.cfg.View.Load()
-	result = checkResult{at: now, scope: scope, coverage: []Coverage{}, silent: countSilent(polled.silent)}
+	result = checkResult{at: now, scope: scope, coverage: []fleet.Coverage{}, silent: countSilent(polled.silent)}
 	result.drift = c.drift.checkConfigs(now, polled.responses)
 	c.hasSeenRollout = c.hasSeenRollout || !c.drift.since.IsZero()
 	result.hasSeenRollout = c.hasSeenRollout
@@ -91,7 +93,7 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 
 		covered, delay := c.coverage.checkCoverage(ctx, component, now)
 		if component.isPartial {
-			covered.addPairs(result.pairs)
+			addPairs(&covered, result.pairs)
 		}
 		result.coverage = append(result.coverage, covered)
 		if delay > 0 {
@@ -120,7 +122,7 @@ func (c *checker) findMinDelay(s scope, polled int, isChurning bool) time.Durati
 }
 
 // countSilent returns the number of silent nodes that run divvy.
-func countSilent(silent []Silent) (n int) {
+func countSilent(silent []fleet.Silent) (n int) {
 	for _, s := range silent {
 		if !s.IsForeign {
 			n++

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // waitFor waits for cond to become true, and fails the test if that takes longer
@@ -65,7 +66,7 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 					if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) > 0 {
 						t.Errorf("discovery may only lag, and the verdict is %q", verdict)
 					}
-					time.Sleep(discoveryLag - interval)
+					time.Sleep(15*time.Second - interval) // the lag that the verdict allows
 				}
 				if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
 					t.Errorf("the verdict is %q", verdict)
@@ -223,7 +224,7 @@ func TestDriftIsReportedAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
 		for _, h := range w.nodes {
-			h.node.Config = Configuration{Files: map[string]string{"x.alloy": "1", "y.alloy": "1"}, Components: map[string]string{"k.a": "1", "k.b": "1"}}
+			h.node.Config = fleet.Configuration{Files: map[string]string{"x.alloy": "1", "y.alloy": "1"}, Components: map[string]string{"k.a": "1", "k.b": "1"}}
 		}
 		stop := w.run()
 		defer stop()

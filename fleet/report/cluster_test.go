@@ -18,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -40,6 +41,7 @@ type testCluster struct {
 // A testNode is one node of a testCluster.
 type testNode struct {
 	*Reporter
+	cfg      Config // see applyConfig
 	cluster  *testCluster
 	name     string
 	view     *cell.Cell[owner.View]
@@ -48,8 +50,9 @@ type testNode struct {
 	mu               sync.Mutex
 	targets          []status.Target
 	discoveredLabels map[owner.Key]telemetry.Labels
-	peers            []Peer
-	node             Node
+	pastScrapes      []status.Scrape // of each target; nil: only its last one
+	peers            []fleet.Peer
+	node             fleet.Node
 	config           string
 	stopped          atomic.Bool // it does not respond
 	requests         int         // number received
@@ -66,23 +69,31 @@ func newTestCluster(t *testing.T, names ...string) *testCluster {
 	}
 	for _, name := range names {
 		h := &testNode{
-			cluster: w, name: name, view: cell.New(owner.NewView(members...)), registry: prometheus.NewRegistry(),
-			node: Node{Name: name, State: "participant", Stage: "serving"}, config: "same", clustered: true,
+			cluster: w, name: name, view: cell.New(owner.NewView(members...)),
+			node: fleet.Node{Name: name, State: "participant", Stage: "serving"}, config: "same", clustered: true,
 		}
 		for _, other := range names {
-			h.peers = append(h.peers, Peer{Name: other, Addr: other + ":1", State: "participant", Instance: other + "1", Self: other == name, From: time.Now().Add(-time.Hour)})
+			h.peers = append(h.peers, fleet.Peer{Name: other, Addr: other + ":1", State: "participant", Instance: other + "1", Self: other == name, From: time.Now().Add(-time.Hour)})
 		}
-		h.Reporter = New(Config{
-			Self: name, Cluster: "town", View: h.view, Registry: h.registry,
+		h.cfg = Config{
+			Self: name, Cluster: "town", View: h.view,
 			Describe: h.describe, ConfigHash: h.configHash, Targets: h.listTargets, TargetSummary: h.targetSummary, Discovered: h.discovered, Origins: h.origins,
 			Scrapes: h.scrapes, Peers: h.clonePeers, Ask: h.send, Busy: func(time.Time) []string { return w.busy },
-		})
+		}
+		h.applyConfig()
 		w.nodes[name] = h
 	}
 	return w
 }
 
-func (tn *testNode) describe() Node {
+// applyConfig replaces the Reporter, which must not be running, by one with the current cfg.
+func (tn *testNode) applyConfig() {
+	tn.registry = prometheus.NewRegistry()
+	tn.cfg.Registry = tn.registry
+	tn.Reporter = New(tn.cfg)
+}
+
+func (tn *testNode) describe() fleet.Node {
 	tn.mu.Lock()
 	defer tn.mu.Unlock()
 	return tn.node
@@ -110,7 +121,7 @@ func (tn *testNode) targetSummary() []status.TargetSummary {
 	return []status.TargetSummary{c}
 }
 
-func (tn *testNode) clonePeers() []Peer {
+func (tn *testNode) clonePeers() []fleet.Peer {
 	tn.mu.Lock()
 	defer tn.mu.Unlock()
 	return slices.Clone(tn.peers)
@@ -134,6 +145,9 @@ func (tn *testNode) origins(_ string, wanted func(owner.Key) bool) map[owner.Key
 func (tn *testNode) scrapes(_ string, key owner.Key) []status.Scrape {
 	tn.mu.Lock()
 	defer tn.mu.Unlock()
+	if tn.pastScrapes != nil {
+		return tn.pastScrapes
+	}
 	for _, t := range tn.targets {
 		if t.Key == key && !t.At.IsZero() {
 			return []status.Scrape{t.Scrape}
@@ -222,13 +236,13 @@ func (tc *testCluster) findCheck(node string) checkResult {
 }
 
 // coverage returns the coverage of the component that a node reports.
-func (tc *testCluster) coverage(node string) Coverage {
+func (tc *testCluster) coverage(node string) fleet.Coverage {
 	for _, c := range tc.findCheck(node).coverage {
 		if c.Component == component {
 			return c
 		}
 	}
-	return Coverage{}
+	return fleet.Coverage{}
 }
 
 // metric returns a metric of a node.
@@ -263,3 +277,29 @@ func withLabel(targets []string, label string) []string {
 	}
 	return list
 }
+
+// changeMember edits the Peer and the Member of one node on all nodes.
+func (tc *testCluster) changeMember(name string, peer func(*fleet.Peer), member func(*owner.Member)) {
+	var view owner.View // its ring is reused
+	for _, h := range tc.nodes {
+		h.mu.Lock()
+		for i := range h.peers {
+			if h.peers[i].Name == name {
+				peer(&h.peers[i])
+			}
+		}
+		h.mu.Unlock()
+		members := slices.Clone(h.view.Load().Members())
+		for i := range members {
+			if members[i].Name == name {
+				member(&members[i])
+			}
+		}
+		view = view.With(members...)
+		h.view.Set(view)
+	}
+}
+
+var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+
+func at(seconds int) time.Time { return noon.Add(time.Duration(seconds) * time.Second) }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -170,8 +171,8 @@ func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDiges
 
 // chooseSource returns the node of a group from which this node requests the group's targets. All
 // nodes compare at the same time, so they must not all choose the same one.
-func (t *targetComparer) chooseSource(group []string) Peer {
-	return Peer{Name: group[uint64(owner.StringKey(t.cfg.Self))%uint64(len(group))]}
+func (t *targetComparer) chooseSource(group []string) fleet.Peer {
+	return fleet.Peer{Name: group[uint64(owner.StringKey(t.cfg.Self))%uint64(len(group))]}
 }
 
 // fetchMarks returns the Marks of the odd keys of each OwnerTable. isOutdated is true if a node no longer
@@ -211,8 +212,8 @@ func (t *targetComparer) fetchMarks(
 
 // newFault converts p to the form that users see. isVolatile is true if the differing label has new
 // values in each comparison.
-func newFault(p *coverage.Place, isVolatile bool) Fault {
-	f := Fault{URL: p.URL, Owners: nonNil(p.Servers), Text: p.Text(isVolatile)}
+func newFault(p *coverage.Place, isVolatile bool) fleet.Fault {
+	f := fleet.Fault{URL: p.URL, Owners: fleet.NonNil(p.Servers), Text: p.Text(isVolatile)}
 	if len(p.Labels) > 0 {
 		f.Label = p.Labels[0]
 		f.Values = map[string]string{}

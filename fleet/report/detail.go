@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -62,7 +63,7 @@ func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
 		if node == "" || node == r.cfg.Self {
 			continue
 		}
-		if p, err := sendRequest[targetHistory](ctx, r.poller, Peer{Name: node}, req); err == nil {
+		if p, err := sendRequest[targetHistory](ctx, r.poller, fleet.Peer{Name: node}, req); err == nil {
 			histories = append(histories, p)
 		}
 	}
@@ -79,8 +80,8 @@ func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
 	}
 
 	slices.SortStableFunc(d.Scrapes, func(a, b status.Scrape) int { return a.At.Compare(b.At) })
-	d.Scrapes = nonNil(d.Scrapes)
-	d.Relabellings = nonNil(d.Relabellings)
+	d.Scrapes = fleet.NonNil(d.Scrapes)
+	d.Relabellings = fleet.NonNil(d.Relabellings)
 }
 
 // listHistoryNodes returns the nodes that may have a history of d. The list may contain "" and this
@@ -105,13 +106,13 @@ func (r *Reporter) readTargetHistory(req request) targetHistory {
 		p.Discovered, p.Known = r.cfg.Discovered(req.Component, req.Key)
 	}
 	if r.cfg.Scrapes != nil {
-		p.Scrapes = nonNil(r.cfg.Scrapes(req.Component, req.Key))
+		p.Scrapes = fleet.NonNil(r.cfg.Scrapes(req.Component, req.Key))
 	}
 
 	if p.Known && r.cfg.Explain != nil {
 		p.Relabellings = traceRelabelling(p.Discovered, r.cfg.Explain)
 	}
-	p.Relabellings = nonNil(p.Relabellings)
+	p.Relabellings = fleet.NonNil(p.Relabellings)
 	return p
 }
 
@@ -138,4 +139,12 @@ func traceRelabelling(
 
 	slices.Reverse(path)
 	return path
+}
+
+// A Detail holds the details of one target. It is the response of /api/v0/fleet/target.
+type Detail struct {
+	Placement
+	Discovered   telemetry.Labels     `json:"discovered"`   // before relabelling by the scrape
+	Relabellings []status.Relabelling `json:"relabellings"` // between discovery and the scrape, in pipeline order
+	Scrapes      []status.Scrape      `json:"scrapes"`      // recent scrapes by its owner, oldest first
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/base/configdiff"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // maxChanges is the number of differences that a Drift lists.
@@ -20,7 +21,7 @@ type configDiffCache struct {
 }
 
 // findHashes returns the configuration hashes of the usual node and of the first drifting one.
-func findHashes(d Drift, nodes []Node) (hashes [2]string) {
+func findHashes(d fleet.Drift, nodes []fleet.Node) (hashes [2]string) {
 	for i := range nodes {
 		if at := slices.Index([]string{d.ComparedWith, d.Nodes[0]}, nodes[i].Name); at >= 0 {
 			hashes[at] = nodes[i].Config.Hash
@@ -37,14 +38,14 @@ func (c *configDiffCache) find(hashes [2]string) (changes []configdiff.Change, o
 }
 
 // addTo sets the known changes in each Drift of f.
-func (c *configDiffCache) addTo(f *Fleet) {
+func (c *configDiffCache) addTo(f *fleet.Status) {
 	for i, d := range f.Drift {
 		f.Drift[i].Changes, _ = c.find(findHashes(d, f.Nodes))
 	}
 }
 
 // fetchDifferences requests the configurations of nodes that differ, once for each pair of them.
-func (c *configDiffCache) fetchDifferences(ctx context.Context, drift []Drift, nodes []Node) {
+func (c *configDiffCache) fetchDifferences(ctx context.Context, drift []fleet.Drift, nodes []fleet.Node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -65,7 +66,7 @@ func (c *configDiffCache) fetchDifferences(ctx context.Context, drift []Drift, n
 // compareNodes returns the changes from the configuration of a to that of b, or false if one of them
 // does not respond.
 func (c *configDiffCache) compareNodes(ctx context.Context, a, b string) (_ []configdiff.Change, ok bool) {
-	peers := slices.DeleteFunc(c.poller.listLivePeers(), func(p Peer) bool { return p.Name != a && p.Name != b })
+	peers := slices.DeleteFunc(c.cfg.ListLivePeers(), func(p fleet.Peer) bool { return p.Name != a && p.Name != b })
 	polled := pollPeers(ctx, c.poller, peers, request{Want: wantConfig}, c.readConfigText)
 
 	texts := map[string]*configdiff.Block{}

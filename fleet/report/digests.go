@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // componentDigests holds the digests that the serving nodes report for one component.
@@ -26,7 +27,7 @@ type componentDigests struct {
 // A nodeDigest is one node's digest of a component. The Digest is zero if the node has no targets.
 type nodeDigest struct {
 	node, view string
-	Digest
+	fleet.Digest
 }
 
 // groupDigests groups the digests in the briefs by component. It omits nodes that do not serve,
@@ -63,7 +64,7 @@ func groupDigests(polled []nodeResponse[brief], view owner.View, now time.Time) 
 			continue
 		}
 
-		own := make(map[string]Digest, len(s.value.Digests))
+		own := make(map[string]fleet.Digest, len(s.value.Digests))
 		for _, d := range s.value.Digests {
 			own[d.Component] = d
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
 )
 
@@ -60,13 +61,13 @@ func (s *faultState) isVolatile() bool {
 
 // checkCoverage returns the coverage of one component, and the delay after which more faults may
 // become reportable. The delay is 0 if only a change can affect the result.
-func (t *coverageTracker) checkCoverage(ctx context.Context, c *componentDigests, now time.Time) (Coverage, time.Duration) {
-	out := Coverage{
+func (t *coverageTracker) checkCoverage(ctx context.Context, c *componentDigests, now time.Time) (fleet.Coverage, time.Duration) {
+	out := fleet.Coverage{
 		Component: c.component,
 		Clustered: c.clustered,
 		Targets:   c.countTargets(),
 		Disagree:  []string{},
-		Faults:    []Fault{},
+		Faults:    []fleet.Fault{},
 	}
 	if !c.clustered {
 		delete(t.components, c.component)
@@ -202,7 +203,7 @@ func (d *disagreement) untilNextReport(now time.Time) time.Duration {
 const maxFaults = 100
 
 // reportFaults adds the faults that have outlasted the grace period to out.
-func (d *disagreement) reportFaults(out *Coverage, c *componentDigests, now time.Time) {
+func (d *disagreement) reportFaults(out *fleet.Coverage, c *componentDigests, now time.Time) {
 	if d.compared.IsZero() || now.Sub(d.since) < d.gracePeriod {
 		return
 	}
@@ -210,11 +211,11 @@ func (d *disagreement) reportFaults(out *Coverage, c *componentDigests, now time
 	j := &d.judgement
 	out.Since = d.since
 	out.Targets = max(j.Targets, out.Targets)
-	out.Disagree = nonNil(c.listMinorityNodes())
+	out.Disagree = fleet.NonNil(c.listMinorityNodes())
 	out.Unowned = j.Unowned
 	out.Multiple = j.Multiple
 
-	var active, latent []Fault
+	var active, latent []fleet.Fault
 	for i := range j.Places {
 		p := &j.Places[i]
 		s := d.faults[p.URL]
@@ -235,5 +236,5 @@ func (d *disagreement) reportFaults(out *Coverage, c *componentDigests, now time
 	}
 
 	all := append(active, latent...)
-	out.Faults = nonNil(all[:min(len(all), maxFaults)])
+	out.Faults = fleet.NonNil(all[:min(len(all), maxFaults)])
 }

@@ -33,13 +33,6 @@
 // (scope.go). The lists of failing targets also come from the watched peers; a node with failing
 // targets requests the lists of all peers after a change of the View (handover.go).
 //
-// # Problems
-//
-// Each code has a rule with its severity, its runbook and the codes that can cause it (rules.go). An
-// effect is listed only with its cause, so a failing receiver is one problem although it delays the
-// queues of several nodes. Restarts and rollouts have grace periods (planned.go, deadends.go). Problems
-// do not change a component's health, so that a bad sender or a database outage fails no probe.
-//
 // # History of the signals
 //
 // A node saves its part of the overview's chart every minute and when it stops, and one peer keeps a
@@ -64,11 +57,7 @@
 //	trialRunner      fetches a target from several nodes on request
 //	logReporter      lists log sources, and the logs that dead nodes leave unread
 //	volumeMeter      measures and samples the data that this node sends
-//	lossTracker      records when scrapes are skipped and endpoints lose items
-//	delayTracker     records since when endpoints fail or are behind
-//	strandedTracker  remembers the backlogs of absent nodes across reloads
 //	copyStore        keeps the history of the signals of nodes that crash or leave
-//	timeline         records cluster events and past owners
 //
 // # Invariants
 //

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const (
@@ -23,7 +25,7 @@ type driftTracker struct {
 
 // checkConfigs compares the configuration hashes. It returns the differences that no rollout
 // explains, with Files and Components left empty.
-func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief]) []Drift {
+func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief]) []fleet.Drift {
 	hashes := map[string]string{}
 	for _, s := range polled {
 		hashes[s.node] = s.value.Config
@@ -59,7 +61,7 @@ func (d *driftTracker) recordSteps(hashes map[string]string, now time.Time) {
 
 // updateDrift returns the current differences between the configurations of nodes, if the last check
 // has found any that no rollout explains.
-func updateDrift(checked []Drift, nodes []Node) []Drift {
+func updateDrift(checked []fleet.Drift, nodes []fleet.Node) []fleet.Drift {
 	if len(checked) == 0 {
 		return nil
 	}
@@ -67,7 +69,7 @@ func updateDrift(checked []Drift, nodes []Node) []Drift {
 }
 
 // collectHashes returns the configuration hash of each node.
-func collectHashes(nodes []Node) map[string]string {
+func collectHashes(nodes []fleet.Node) map[string]string {
 	hashes := map[string]string{}
 	for i := range nodes {
 		hashes[nodes[i].Name] = nodes[i].Config.Hash
@@ -75,14 +77,9 @@ func collectHashes(nodes []Node) map[string]string {
 	return hashes
 }
 
-// isRollingOut reports whether the configurations of nodes differ without being a drift yet.
-func isRollingOut(f *Fleet) bool {
-	return len(f.Drift) == 0 && len(groupDrift(collectHashes(f.Nodes), f.At)) > 0
-}
-
 // groupDrift returns a Drift for each configuration except the most common one. hashes has the
 // configuration of each node.
-func groupDrift(hashes map[string]string, since time.Time) (list []Drift) {
+func groupDrift(hashes map[string]string, since time.Time) (list []fleet.Drift) {
 	nodes := map[string][]string{}
 	for _, node := range slices.Sorted(maps.Keys(hashes)) {
 		if hash := hashes[node]; hash != "" {
@@ -92,7 +89,7 @@ func groupDrift(hashes map[string]string, since time.Time) (list []Drift) {
 
 	delete(nodes, findMostCommonConfig(nodes))
 	for _, hash := range slices.Sorted(maps.Keys(nodes)) {
-		list = append(list, Drift{Since: since, Nodes: nodes[hash], Files: []string{}, Components: []string{}})
+		list = append(list, fleet.Drift{Since: since, Nodes: nodes[hash], Files: []string{}, Components: []string{}})
 	}
 	return list
 }
@@ -117,8 +114,8 @@ func findMostCommonConfig(nodes map[string][]string) (usual string) {
 
 // describeDrift adds the files and components in which drifting nodes differ from a node with the
 // most common configuration.
-func describeDrift(list []Drift, nodes []Node) []Drift {
-	byName := map[string]*Configuration{}
+func describeDrift(list []fleet.Drift, nodes []fleet.Node) []fleet.Drift {
+	byName := map[string]*fleet.Configuration{}
 	for i := range nodes {
 		byName[nodes[i].Name] = &nodes[i].Config
 	}
@@ -130,7 +127,7 @@ func describeDrift(list []Drift, nodes []Node) []Drift {
 		}
 	}
 
-	var usual *Node
+	var usual *fleet.Node
 	for i := range nodes {
 		isFirst := usual == nil || nodes[i].Name < usual.Name
 		if isFirst && !drifts[nodes[i].Name] {
@@ -138,7 +135,7 @@ func describeDrift(list []Drift, nodes []Node) []Drift {
 		}
 	}
 
-	out := make([]Drift, len(list))
+	out := make([]fleet.Drift, len(list))
 	for i, d := range list {
 		if other := byName[d.Nodes[0]]; other != nil && usual != nil {
 			d.ComparedWith = usual.Name

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -35,7 +36,7 @@ type DroppedQuery struct {
 type Dropped struct {
 	Count   int                  `json:"count"`
 	Targets []status.Relabelling `json:"targets"` // the first ones
-	Silent  []Silent             `json:"silent,omitempty"`
+	Silent  []fleet.Silent       `json:"silent,omitempty"`
 }
 
 // FindDropped returns the targets with the URL or the labels of q that rules drop on any node.

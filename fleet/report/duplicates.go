@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
@@ -28,7 +29,7 @@ type duplicateFinder struct {
 	poller *poller
 
 	local    cachedValue[[]duplicates.Set]
-	problems cachedValue[[]Problem]
+	problems cachedValue[[]fleet.Problem]
 }
 
 // sampleSets returns this node's sets, each with at most limit hashes.
@@ -44,16 +45,16 @@ func (d *duplicateFinder) sampleSets(limit int) (sets []duplicates.Set) {
 }
 
 // update polls the nodes that have unshared targets, unless the last result is recent.
-func (d *duplicateFinder) update(ctx context.Context, nodes []Node) {
+func (d *duplicateFinder) update(ctx context.Context, nodes []fleet.Node) {
 	hosts := findUnsharedHosts(nodes)
 	ttl := time.Duration(len(hosts)) * duplicatesTTLPerNode
 
-	d.problems.get(d.cfg.Now(), ttl, func() []Problem {
+	d.problems.get(d.cfg.Now(), ttl, func() []fleet.Problem {
 		if len(hosts) < 2 || d.cfg.Fingerprints == nil {
 			return nil
 		}
 
-		peers := slices.DeleteFunc(d.poller.listLivePeers(), func(p Peer) bool { return hosts[p.Name] == "" })
+		peers := slices.DeleteFunc(d.cfg.ListLivePeers(), func(p fleet.Peer) bool { return hosts[p.Name] == "" })
 		req := request{Want: wantFingerprints, Limit: maxFingerprints / len(hosts)}
 		polled := pollPeers(ctx, d.poller, peers, req, func() []duplicates.Set { return d.sampleSets(req.Limit) })
 		return listDuplicateProblems(polled.responses, hosts)
@@ -61,18 +62,18 @@ func (d *duplicateFinder) update(ctx context.Context, nodes []Node) {
 }
 
 // listProblems returns the result of the last update.
-func (d *duplicateFinder) listProblems() []Problem {
+func (d *duplicateFinder) listProblems() []fleet.Problem {
 	list, _ := d.problems.peek(d.cfg.Now())
 	return list
 }
 
 // findUnsharedHosts returns the host of each node with unshared targets. It omits nodes that are stopping,
 // since their replacements may run already.
-func findUnsharedHosts(nodes []Node) map[string]string {
+func findUnsharedHosts(nodes []fleet.Node) map[string]string {
 	hosts := map[string]string{}
 	for i := range nodes {
 		n := &nodes[i]
-		hasUnshared := slices.ContainsFunc(n.Targets, func(d Digest) bool { return !d.Clustered })
+		hasUnshared := slices.ContainsFunc(n.Targets, func(d fleet.Digest) bool { return !d.Clustered })
 		if hasUnshared && n.Until.IsZero() {
 			hosts[n.Name] = findHost(n.Addr)
 		}
@@ -89,7 +90,7 @@ type duplicate struct {
 }
 
 // listDuplicateProblems returns a problem or a note for each component whose series several nodes send.
-func listDuplicateProblems(responses []nodeResponse[[]duplicates.Set], hosts map[string]string) (list []Problem) {
+func listDuplicateProblems(responses []nodeResponse[[]duplicates.Set], hosts map[string]string) (list []fleet.Problem) {
 	byComponent := map[string][]duplicate{}
 	for key, sets := range groupFingerprints(responses, hosts) {
 		d := duplicate{isCertain: key.Receiver != duplicates.Receiver{}, isLocal: key.IsLocal}
@@ -161,12 +162,12 @@ func mergeDuplicates(list []duplicate) (all duplicate) {
 	return all
 }
 
-func (d duplicate) toProblem(id string) Problem {
-	p := Problem{Code: condition.TargetsDuplicated, Component: id, Count: d.count, Nodes: NewNodeSet(d.nodes...)}
+func (d duplicate) toProblem(id string) fleet.Problem {
+	p := fleet.Problem{Code: condition.TargetsDuplicated, Component: id, Count: d.count, Nodes: fleet.NewNodeSet(d.nodes...)}
 
 	fault := "send the same series of " + humanize.CountOf(d.count, "target")
 	if !d.isCertain {
-		p.Severity = SeverityNote
+		p.Severity = fleet.SeverityNote
 		fault = "may " + fault
 	}
 
@@ -177,5 +178,5 @@ func (d duplicate) toProblem(id string) Problem {
 
 	p.Cause = fmt.Sprintf("several nodes %s: %s", fault, remedy)
 	p.Text = fmt.Sprintf("%s: nodes %s %s: %s", id, humanize.List(d.nodes), fault, remedy)
-	return applyRule(p)
+	return fleet.ApplyRule(p)
 }

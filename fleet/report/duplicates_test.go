@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
@@ -26,7 +27,7 @@ func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
 
 	f := func(a, b []duplicates.Target, count int, text string) {
 		t.Helper()
-		var got []Problem
+		var got []fleet.Problem
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b", "c")
 			for name, list := range map[string][]duplicates.Target{"a": a, "b": b, "c": targets(mimir, false, 1e6, 1e6+5)} {
@@ -34,6 +35,7 @@ func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
 				n.clustered = false
 				n.node.Addr = name + ":1"
 				n.cfg.Fingerprints = func() []duplicates.Set { return duplicates.Collect(component, list) }
+				n.applyConfig()
 			}
 			w.setTargets(func(string) []string { return newAddresses(1) })
 
@@ -45,7 +47,7 @@ func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
 			t.Fatalf("the problems are %+v", got)
 		}
 		for _, p := range got {
-			isIdentified := p.Code == condition.TargetsDuplicated && p.Count == count && p.Nodes == NewNodeSet("a", "b")
+			isIdentified := p.Code == condition.TargetsDuplicated && p.Count == count && p.Nodes == fleet.NewNodeSet("a", "b")
 			if !isIdentified || !strings.Contains(string(p.Severity)+" "+p.Text, text) {
 				t.Errorf("got %+v, want %d targets and %q", p, count, text)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // In a large cluster, a node at rest requests outages only from the peers that it watches, and
@@ -124,7 +125,7 @@ func (h *outageHistory) visitLists(visit func(incarnation, []Outage)) {
 func (e *outageExchange) listHandover() []Outage {
 	listLiving := sync.OnceValue(func() map[incarnation]bool {
 		living := map[incarnation]bool{}
-		for _, p := range e.poller.listLivePeers() {
+		for _, p := range e.cfg.ListLivePeers() {
 			living[incarnation{p.Name, p.Instance}] = true
 		}
 		return living
@@ -146,23 +147,23 @@ func (e *outageExchange) listHandover() []Outage {
 			add(list)
 		}
 	})
-	return nonNil(slices.Collect(maps.Values(latest)))
+	return fleet.NonNil(slices.Collect(maps.Values(latest)))
 }
 
 // pollOutages requests the outages of peers, and keeps the lists for a handover.
-func (e *outageExchange) pollOutages(ctx context.Context, peers []Peer) {
+func (e *outageExchange) pollOutages(ctx context.Context, peers []fleet.Peer) {
 	polled := e.fetchOutages(ctx, peers)
 
 	lists := map[incarnation][]Outage{{}: polled.responses[0].value}
 	for _, s := range polled.responses[1:] {
-		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == s.node })
+		i := slices.IndexFunc(peers, func(p fleet.Peer) bool { return p.Name == s.node })
 		lists[incarnation{s.node, peers[i].Instance}] = s.value
 	}
 	e.history.addRound(lists)
 }
 
 // fetchOutages requests the outages of peers, and updates the known ones.
-func (e *outageExchange) fetchOutages(ctx context.Context, peers []Peer) pollResult[[]Outage] {
+func (e *outageExchange) fetchOutages(ctx context.Context, peers []fleet.Peer) pollResult[[]Outage] {
 	var healthy []nodeResponse[[]Outage]
 	if e.arePeersUp() {
 		for _, p := range peers {
@@ -207,7 +208,7 @@ func (e *outageExchange) maybeRequestHandover(ctx context.Context, last *handove
 	}
 	*last = handoverState{at: time.Now(), view: view}
 
-	peers := e.poller.listLivePeers()
+	peers := e.cfg.ListLivePeers()
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 
 	var wg sync.WaitGroup

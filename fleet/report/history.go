@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -21,7 +22,7 @@ func (r *Reporter) Histories(ctx context.Context, node string) ([]History, error
 		return r.listLocalHistories(), nil
 	}
 
-	for _, p := range r.poller.listLivePeers() {
+	for _, p := range r.cfg.ListLivePeers() {
 		if p.Name == node {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
@@ -36,5 +37,5 @@ func (r *Reporter) listLocalHistories() []History {
 	if r.cfg.Histories == nil {
 		return []History{}
 	}
-	return nonNil(r.cfg.Histories())
+	return fleet.NonNil(r.cfg.Histories())
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -16,7 +17,7 @@ import (
 // built.
 type inventory struct {
 	sets []targetSet // by component
-	load Load        // only the fields that are derived from targets are set
+	load fleet.Load  // only the fields that are derived from targets are set
 }
 
 // A targetSet holds the targets of one component.
@@ -100,8 +101,8 @@ func (s *targetSet) add(t *status.Target) {
 }
 
 // digest returns the Digest of s.
-func (s *targetSet) digest() Digest {
-	return Digest{
+func (s *targetSet) digest() fleet.Digest {
+	return fleet.Digest{
 		Component: s.component,
 		Count:     s.count,
 		Hash:      formatHash(s.hash),
@@ -112,8 +113,8 @@ func (s *targetSet) digest() Digest {
 }
 
 // targetSummaryDigest converts a summary to a Digest.
-func targetSummaryDigest(c status.TargetSummary) Digest {
-	return Digest{
+func targetSummaryDigest(c status.TargetSummary) fleet.Digest {
+	return fleet.Digest{
 		Component: c.Component,
 		Count:     c.Count,
 		Hash:      formatHash(uint64(c.Digest)),
@@ -144,8 +145,8 @@ func (inv inventory) findSet(component string) *targetSet {
 }
 
 // digests returns the digests of all sets.
-func (inv inventory) digests() []Digest {
-	list := make([]Digest, len(inv.sets))
+func (inv inventory) digests() []fleet.Digest {
+	list := make([]fleet.Digest, len(inv.sets))
 	for i := range inv.sets {
 		list[i] = inv.sets[i].digest()
 	}
@@ -191,7 +192,7 @@ func wasScrapedRecently(t *status.Target, now time.Time) bool {
 }
 
 // measureLoad adds up the load that targets put on this node, and updates their outages.
-func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load) {
+func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load fleet.Load) {
 	view := l.cfg.View.Load()
 	now := l.cfg.Now()
 	scan := outageScan{self: l.cfg.Self, view: view, now: now, before: l.outages.snapshot()}
@@ -209,9 +210,9 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 			continue
 		}
 
-		load.addServed(t)
+		addServed(&load, t)
 		if t.Clustered && isOwned {
-			load.Traffic.add(view.Distance(l.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
+			load.Traffic.Add(view.Distance(l.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
 		}
 	}
 
@@ -224,8 +225,8 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 	return load
 }
 
-// addServed adds a target that the node scrapes. Its interval must be positive.
-func (l *Load) addServed(t *status.Target) {
+// addServed adds a target that the node scrapes to l. Its interval must be positive.
+func addServed(l *fleet.Load, t *status.Target) {
 	l.Served++
 	if t.Health == status.Down {
 		l.Down++
@@ -237,7 +238,7 @@ func (l *Load) addServed(t *status.Target) {
 }
 
 // copyLoadTo sets the fields of l that are derived from targets.
-func (inv *inventory) copyLoadTo(l *Load) {
+func (inv *inventory) copyLoadTo(l *fleet.Load) {
 	l.Known = inv.load.Known
 	l.Owned = inv.load.Owned
 	l.Served = inv.load.Served

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -51,7 +52,7 @@ type listRequest struct {
 // counts as silent.
 func (l *tableLoader) fetchLists(
 	ctx context.Context, polled []nodeResponse[servedTargets],
-) (reports []nodeTargets, silent []Silent) {
+) (reports []nodeTargets, silent []fleet.Silent) {
 	cached := l.cachedLists()
 	fetched := map[listKey]*listRequest{}
 	for _, s := range polled {
@@ -99,7 +100,7 @@ func (l *tableLoader) fetchAll(ctx context.Context, fetched map[listKey]*listReq
 	for key, f := range fetched {
 		wg.Go(func() {
 			req := request{Want: wantList, Component: key.component}
-			f.list, f.err = sendRequest[[]status.Target](ctx, l.poller, Peer{Name: f.node}, req)
+			f.list, f.err = sendRequest[[]status.Target](ctx, l.poller, fleet.Peer{Name: f.node}, req)
 		})
 	}
 	wg.Wait()

@@ -3,12 +3,14 @@ package report
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // A loan is explained on each target, and once in the timeline. When the targets return, the reason
@@ -49,7 +51,7 @@ func TestLoansAreExplained(t *testing.T) {
 				}
 			}
 			for _, e := range w.nodes["c"].Events(t.Context()) {
-				if e.Kind == eventBalanced && e.Date.Equal(date) {
+				if e.Kind == fleet.EventBalanced && e.Date.Equal(date) {
 					events = append(events, e.Text)
 				}
 			}
@@ -68,6 +70,71 @@ func TestLoansAreExplained(t *testing.T) {
 		}
 		if back, _ := applyLoans("here again since %s, because b was busy and a made room"); back != moved {
 			t.Errorf("%d targets came back; want %d", back, moved)
+		}
+	})
+}
+
+// A node dies and returns. Its death is reported once with the number of moved targets, and each of
+// these targets explains its new owner.
+func TestMovesAreExplained(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(60) })
+		stop := w.run()
+		defer stop()
+		time.Sleep(7 * time.Second)
+		before := w.nodes["a"].view.Load()
+		died := time.Now().Add(-2 * time.Second).Truncate(time.Millisecond)
+		w.changeMember("b", func(p *fleet.Peer) {
+			p.Down = true
+			p.Gone = true
+			p.DownAt = died
+		}, func(m *owner.Member) { m.Until = died })
+		time.Sleep(2 * time.Second)
+		moved := 0
+		page, err := w.nodes["c"].Targets(t.Context(), Query{Limit: 100})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range page.Targets {
+			was, _ := before.Owner(p.Key, time.Now())
+			if was.Name != "b" {
+				if p.Previous != "" {
+					t.Errorf("%s did not move, and its previous owner is %q", p.URL, p.Previous)
+				}
+				continue
+			}
+			moved++
+			want := fmt.Sprintf("b died %s, %s is next on the ring", humanize.TimeInUTC(died), p.Owner)
+			if p.Previous != "b" || !p.Since.Equal(died) || p.Why != want {
+				t.Errorf("%s: since %s, previous %q, why %q; want %s", p.URL, p.Since, p.Previous, p.Why, want)
+			}
+		}
+		events := w.nodes["c"].Events(t.Context())
+		deaths := slices.DeleteFunc(slices.Clone(events), func(e fleet.Event) bool { return e.Kind != fleet.EventDied })
+		if len(deaths) != 1 || deaths[0].Moved != moved || !deaths[0].At.Equal(died) {
+			t.Errorf("%d targets moved, and there are %+v", moved, deaths)
+		}
+		back := time.Now().Add(5 * time.Second).Truncate(time.Millisecond)
+		w.changeMember("b", func(p *fleet.Peer) { *p = fleet.Peer{Name: "b", Addr: p.Addr, Instance: "b2", From: back} }, func(m *owner.Member) { m.From, m.Until = back, time.Time{} })
+		time.Sleep(time.Second)
+		page, _ = w.nodes["a"].Targets(t.Context(), Query{Limit: 100})
+		announced := 0
+		for _, p := range page.Targets {
+			if p.Owner == "b" || strings.HasSuffix(p.Why, "; b takes it over at "+humanize.TimeInUTC(back)) {
+				announced++
+			}
+		}
+		time.Sleep(6 * time.Second)
+		var got []string
+		for _, e := range w.nodes["a"].Events(t.Context()) {
+			if e.Node == "b" {
+				got = append(got, fmt.Sprint(e.Kind, " ", e.Moved))
+			}
+		}
+		want := []string{"joined -1", fmt.Sprint("died ", moved), fmt.Sprint("joining ", moved), fmt.Sprint("returned ", moved)}
+		if announced != moved || !slices.Equal(got, want) {
+			t.Errorf("%d of %d announced; b: %q; want %q", announced, moved, got, want)
 		}
 	})
 }

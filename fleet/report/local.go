@@ -3,6 +3,7 @@ package report
 import (
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -56,12 +57,12 @@ func (l *localTargets) loadLatestSet(component string) *targetSet {
 }
 
 // listDigests returns the digests of the components that have targets.
-func (l *localTargets) listDigests() []Digest {
+func (l *localTargets) listDigests() []fleet.Digest {
 	if l.cfg.TargetSummary == nil {
 		return l.markPartial(l.loadSummary().digests())
 	}
 
-	var digests []Digest
+	var digests []fleet.Digest
 	for _, c := range l.cfg.TargetSummary() {
 		if c.Count > 0 {
 			digests = append(digests, targetSummaryDigest(c))

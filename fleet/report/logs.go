@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -63,7 +62,7 @@ type LogPage struct {
 	Offset     int            `json:"offset"`
 	Sources    []LogSource    `json:"sources"` // the worst first
 	Losses     []LogLoss      `json:"losses"`  // of the query's component and node
-	Silent     []Silent       `json:"silent"`
+	Silent     []fleet.Silent `json:"silent"`
 	Unread     []Unread       `json:"unread,omitempty"` // of nodes that died in the last hour
 }
 
@@ -85,7 +84,7 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	polled := pollAll(ctx, r.poller, req, func() LogPage { return r.logs.buildLocalPage(part) })
 
 	page := mergeLogs(polled.values())
-	page.Silent = nonNil(polled.silent)
+	page.Silent = fleet.NonNil(polled.silent)
 	page.Offset = q.Offset
 	page.Sources = page.Sources[min(q.Offset, len(page.Sources)):min(q.Offset+q.Limit, len(page.Sources))]
 	return page, nil
@@ -96,14 +95,11 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 type logReporter struct {
 	cfg      *Config
 	poller   *poller
-	timeline *timeline
+	observer *fleet.Observer
 
 	sources   cachedValue[[]status.Source]
 	localLogs cachedValue[Unread] // see unread.go
 	peerLogs  peerLogs
-
-	mu           sync.Mutex
-	failingSince map[string]time.Time // by name
 }
 
 // listSources returns this node's sources, the worst first. The result is cached for a second, or
@@ -137,39 +133,6 @@ func compareSources(a, b status.Source) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Component, b.Component))
 }
 
-// maxReadLag is the read lag that counts as a problem. It gives a node time to catch up after it
-// starts.
-const maxReadLag = time.Minute
-
-// listReadLagProblems describes the components that are behind in reading logs. sources must be
-// sorted with the worst first.
-func listReadLagProblems(sources []status.Source, now time.Time) (list []NodeProblem) {
-	worst := map[string]*status.Source{}
-	late := map[string]int{}
-	var order []string
-	for i := range sources {
-		s := &sources[i]
-		if s.Lag < maxReadLag || s.Err != "" { // the component's health reports the error
-			continue
-		}
-
-		late[s.Component]++
-		if worst[s.Component] == nil {
-			worst[s.Component] = s
-			order = append(order, s.Component)
-		}
-	}
-
-	for _, id := range order {
-		text := fmt.Sprintf("%s is %s behind in reading %s", id, worst[id].Lag.Round(time.Second), worst[id].Name)
-		if n := late[id] - 1; n > 0 {
-			text += fmt.Sprintf(" and %s", humanize.CountOf(n, "other"))
-		}
-		list = append(list, newReadLagProblem(id, text, late[id], now.Add(-worst[id].Lag)))
-	}
-	return list
-}
-
 // buildLocalPage returns this node's part of a page.
 func (l *logReporter) buildLocalPage(q LogQuery) LogPage {
 	var losses []status.Loss
@@ -178,7 +141,7 @@ func (l *logReporter) buildLocalPage(q LogQuery) LogPage {
 	}
 
 	page := selectLogs(l.cfg.Self, l.listSources(), losses, q)
-	page.Unread = l.peerLogs.listUnread(listUnresolvedDeaths(l.timeline.listEvents(), l.cfg.Now()))
+	page.Unread = l.peerLogs.listUnread(l.observer.ListDeaths())
 	return page
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -21,6 +22,7 @@ func (tn *testNode) setLogSources(losses []status.Loss, sources ...status.Source
 	}
 	tn.cfg.Sources = func() []status.Source { return slices.Clone(sources) }
 	tn.cfg.Losses = func() []status.Loss { return losses }
+	tn.applyConfig()
 }
 
 func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
@@ -75,11 +77,11 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 // A source with a long lag is a problem that links to the Logs page.
 func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 	w := newTestCluster(t, "a")
-	w.nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: maxReadLag / 2}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
+	w.nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: 30 * time.Second}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
 		status.Source{Name: "/slower", Lag: time.Hour}, status.Source{Name: "/gone", Lag: time.Hour, Err: "permission denied"})
-	want := []Problem{{
-		Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: AboutDelivery, Component: "loki.source.file.x",
-		Severity: SeverityDelayed, Cause: "logs are written faster than they are read", Nodes: NewNodeSet("a"), Runbook: runbookReadLag,
+	want := []fleet.Problem{{
+		Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: fleet.AboutDelivery, Component: "loki.source.file.x",
+		Severity: fleet.SeverityDelayed, Cause: "logs are written faster than they are read", Nodes: fleet.NewNodeSet("a"), Runbook: "runbooks#reading-logs-is-behind",
 		Code: condition.ReadingBehind, Count: 2,
 	}}
 	got := w.nodes["a"].Fleet(t.Context()).Problems
@@ -103,16 +105,4 @@ func TestInvalidLogQueriesAreRejected(t *testing.T) {
 	}
 	f(LogQuery{State: "late"}, `state "late" is not one of failing, behind, current, closed`)
 	f(LogQuery{Offset: -1}, "negative")
-}
-
-// Lines that a receiver rejects are called lines.
-func TestDroppedLinesAreNotCalledSamples(t *testing.T) {
-	var r lossTracker
-	now := time.Now()
-	n := Node{Queues: []status.Endpoint{{Component: "loki.write.x", Name: "e", Unit: status.Lines, Dropped: map[string]int64{}}}}
-	n.Queues[0].Dropped["too_old"] = 2
-	r.observeQueues(n.Queues, now)
-	if got := describeFindings(r.listDiscarded(&n, now.Add(time.Minute))); len(got) != 1 || got[0] != "2 lines lost by loki.write.x in the last 1m0s: older than the receiver accepts" {
-		t.Errorf("%q", got)
-	}
 }

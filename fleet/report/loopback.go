@@ -7,15 +7,16 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // listLoopbackNotes returns a note for each component that shares a loopback target among several hosts. Only
 // one of them is then monitored, and which one changes with the cluster.
-func listLoopbackNotes(inv inventory, peers []Peer) (notes []condition.Condition) {
-	peers = slices.DeleteFunc(peers, func(p Peer) bool { return p.Gone })
-	if !slices.ContainsFunc(peers, func(p Peer) bool { return findHost(p.Addr) != findHost(peers[0].Addr) }) {
+func listLoopbackNotes(inv inventory, peers []fleet.Peer) (notes []condition.Condition) {
+	peers = slices.DeleteFunc(peers, func(p fleet.Peer) bool { return p.Gone })
+	if !slices.ContainsFunc(peers, func(p fleet.Peer) bool { return findHost(p.Addr) != findHost(peers[0].Addr) }) {
 		return nil
 	}
 

@@ -3,6 +3,7 @@ package report
 import (
 	"testing"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -10,7 +11,7 @@ func TestASharedLoopbackTargetOfSeveralHostsGetsANote(t *testing.T) {
 	f := func(url string, isShared bool, peer string, want int) {
 		t.Helper()
 		inv := newInventory([]status.Target{{Component: component, URL: url, Clustered: isShared}})
-		if notes := listLoopbackNotes(inv, []Peer{{Addr: "10.0.0.1:1"}, {Addr: peer}}); len(notes) != want {
+		if notes := listLoopbackNotes(inv, []fleet.Peer{{Addr: "10.0.0.1:1"}, {Addr: peer}}); len(notes) != want {
 			t.Errorf("%s with the peer %s: %v", url, peer, notes)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -248,7 +249,7 @@ func (o *outageTracker) findOldestStart() (since time.Time) {
 	defer o.mu.Unlock()
 
 	for key := range o.failing {
-		since = chooseEarlier(since, o.known[key].Since)
+		since = fleet.ChooseEarlier(since, o.known[key].Since)
 	}
 	return since
 }
@@ -257,7 +258,7 @@ func (o *outageTracker) findOldestStart() (since time.Time) {
 func (o *outageTracker) listOwned() []Outage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return nonNil(slices.Clone(o.own))
+	return fleet.NonNil(slices.Clone(o.own))
 }
 
 // isEmpty reports whether listOwned would return no outage.

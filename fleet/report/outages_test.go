@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -41,7 +42,7 @@ func TestDeathAfterAnOutageRevivesNoOutage(t *testing.T) {
 
 		died := time.Now()
 		w.nodes["b"].stopped.Store(true)
-		w.changeMember("b", func(p *Peer) {
+		w.changeMember("b", func(p *fleet.Peer) {
 			p.Down = true
 			p.Gone = true
 			p.DownAt = died
@@ -71,10 +72,10 @@ func TestFormerFailureDoesNotCountAfterTheViewHasForgottenTheOtherOwner(t *testi
 func TestEachJobAndCauseIsAProblem(t *testing.T) {
 	f := func(want string, down int, outages ...Outage) {
 		t.Helper()
-		node := Node{Name: "a", Load: Load{Failing: down}, Down: groupOutages(outages, nil, nil), Jobs: []Job{{Name: "db", Up: 7, Down: 2}}}
+		node := fleet.Node{Name: "a", Load: fleet.Load{Failing: down}, Down: groupOutages(outages, nil, nil), Jobs: []fleet.Job{{Name: "db", Up: 7, Down: 2}}}
 
 		var got []string
-		for _, p := range listTargetProblems([]Node{node}) {
+		for _, p := range judgeNode(node) {
 			got = append(got, p.Text)
 		}
 		if strings.Join(got, "; ") != want {

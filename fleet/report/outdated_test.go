@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 func TestOutdatedPeerIsAProblemUntilItIsUpgraded(t *testing.T) {
@@ -22,9 +23,10 @@ func TestOutdatedPeerIsAProblemUntilItIsUpgraded(t *testing.T) {
 				}
 				return a.send(ctx, node, body)
 			}
+			a.applyConfig()
 
 			got := a.Fleet(t.Context()).Problems
-			if len(got) != 1 || got[0].Code != condition.NodeOutdated || got[0].Nodes != NewNodeSet("c") {
+			if len(got) != 1 || got[0].Code != condition.NodeOutdated || got[0].Nodes != fleet.NewNodeSet("c") {
 				t.Fatalf("%s: got %+v", report, got)
 			}
 			if !strings.HasSuffix(got[0].Text, "upgrade through 0.6.0, or stop all nodes first") {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -16,52 +17,20 @@ import (
 // Parts can be merged only if all nodes have the same targets and the same View. Otherwise the page
 // is selected from a table of all targets, which shows the disagreements.
 type pagePart struct {
-	Digests []Digest  `json:"digests"`
-	View    string    `json:"view"`
-	Total   int       `json:"total"`
-	Shared  int       `json:"shared"` // the clustered targets in Total that all nodes list
-	Counts  Counts    `json:"counts"`
-	NoLabel []string  `json:"noLabel,omitempty"`
-	Rows    []wireRow `json:"rows"`
-	Jobs    jobCounts `json:"jobs,omitempty"`
+	Digests []fleet.Digest `json:"digests"`
+	View    string         `json:"view"`
+	Total   int            `json:"total"`
+	Shared  int            `json:"shared"` // the clustered targets in Total that all nodes list
+	Counts  fleet.Counts   `json:"counts"`
+	NoLabel []string       `json:"noLabel,omitempty"`
+	Rows    []wireRow      `json:"rows"`
+	Jobs    jobCounts      `json:"jobs,omitempty"`
 }
 
 // A wireRow is the encoding of a targetRow between nodes.
 type wireRow struct {
 	status.Target
 	DownSince time.Time `json:"downSince,omitzero"`
-}
-
-// Counts holds the number of targets by health.
-type Counts struct {
-	Up      int `json:"up"`
-	Down    int `json:"down"`
-	Unknown int `json:"unknown"`
-}
-
-// add counts n targets.
-func (c *Counts) add(health string, n int) {
-	switch health {
-	case status.Up:
-		c.Up += n
-	case status.Down:
-		c.Down += n
-	default:
-		c.Unknown += n
-	}
-}
-
-// forHealth returns the number of targets with the given health, or the total for "".
-func (c Counts) forHealth(health string) int {
-	switch health {
-	case "":
-		return c.Up + c.Down + c.Unknown
-	case status.Up:
-		return c.Up
-	case status.Down:
-		return c.Down
-	}
-	return c.Unknown
 }
 
 // A targetPager builds pages of the fleet's targets, and this node's parts of them. It is safe for
@@ -71,7 +40,7 @@ type targetPager struct {
 	poller   *poller
 	local    *localTargets
 	outages  *outageTracker
-	timeline *timeline
+	observer *fleet.Observer
 	table    *tableLoader
 
 	pages queryCache[Page]     // for users' queries
@@ -123,7 +92,7 @@ func (p *targetPager) buildPagePart(m matcher) pagePart {
 
 			*row = targetRow{Target: *t}
 			outages.applyTo(row)
-			part.Counts.add(row.Health, 1)
+			part.Counts.Add(row.Health, 1)
 			part.Jobs.addTarget(&row.Target)
 
 			l := rowWithOwner{row, p.cfg.Self}
@@ -176,9 +145,9 @@ func needsTable(polled pollResult[pagePart], q Query) bool {
 	var total, matched int
 	for i := range polled.responses {
 		p := &polled.responses[i].value
-		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d Digest) bool { return d.IsPartial })
+		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d fleet.Digest) bool { return d.IsPartial })
 		total += p.Total
-		matched += p.Counts.forHealth("")
+		matched += p.Counts.ForHealth("")
 	}
 
 	if isPartial && total > maxTableTargets {
@@ -195,8 +164,8 @@ func (p *targetPager) mergePageParts(polled pollResult[pagePart], m matcher) Pag
 	t := targetTable{
 		at:      p.cfg.Now(),
 		view:    p.cfg.View.Load(),
-		silent:  nonNil(polled.silent),
-		history: newOwnerHistory(p.timeline),
+		silent:  fleet.NonNil(polled.silent),
+		history: newOwnerHistory(p.observer),
 	}
 
 	var nodes []string
@@ -217,7 +186,7 @@ func (p *targetPager) mergePageParts(polled pollResult[pagePart], m matcher) Pag
 			found = append(found, rowWithOwner{row, s.node})
 		}
 	}
-	page.Matched = page.Counts.forHealth(m.Health)
+	page.Matched = page.Counts.ForHealth(m.Health)
 
 	slices.SortStableFunc(found, m.compareFunc())
 	for _, l := range found[min(m.Offset, len(found)):min(m.Offset+m.Limit, len(found))] {
@@ -245,7 +214,7 @@ func (t *targetTable) inferKnownBy(target *status.Target, part *nodeResponse[pag
 		return []string{part.node}
 	}
 
-	isPartial := func(d Digest) bool { return d.IsPartial && d.Component == target.Component }
+	isPartial := func(d fleet.Digest) bool { return d.IsPartial && d.Component == target.Component }
 	if !slices.ContainsFunc(part.value.Digests, isPartial) {
 		return all
 	}
@@ -260,14 +229,14 @@ func (t *targetTable) inferKnownBy(target *status.Target, part *nodeResponse[pag
 // arePartsConsistent reports whether all nodes have the same clustered targets and the same View,
 // and leave no target unowned.
 func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
-	shared := func(p *pagePart) []Digest {
-		var list []Digest
+	shared := func(p *pagePart) []fleet.Digest {
+		var list []fleet.Digest
 		for _, d := range p.Digests {
 			if d.Clustered && !d.IsPartial {
-				list = append(list, Digest{Component: d.Component, Hash: d.Hash})
+				list = append(list, fleet.Digest{Component: d.Component, Hash: d.Hash})
 			}
 		}
-		slices.SortFunc(list, func(a, b Digest) int { return cmp.Compare(a.Component, b.Component) })
+		slices.SortFunc(list, func(a, b fleet.Digest) int { return cmp.Compare(a.Component, b.Component) })
 		return list
 	}
 
@@ -288,4 +257,19 @@ func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
 		}
 	}
 	return owned == known
+}
+
+// A Page is part of a list of placements.
+type Page struct {
+	Total   int            `json:"total"`             // targets of the fleet
+	Matched int            `json:"matched"`           // targets that match the query
+	Counts  fleet.Counts   `json:"counts"`            // matching targets by health, ignoring Query.Health
+	NoLabel []string       `json:"noLabel,omitempty"` // labels that the query requires and no target has
+	Offset  int            `json:"offset"`
+	Targets []Placement    `json:"targets"`
+	Silent  []fleet.Silent `json:"silent"`
+
+	Jobs map[string]fleet.Counts `json:"jobs,omitempty"` // Counts for each job, if Query.ByJob is set
+
+	Dropped Dropped `json:"dropped,omitzero"` // only in a response of /api/v0/fleet/owner without a match
 }

@@ -116,3 +116,26 @@ func TestStaleValueIsServedDuringSlowRefresh(t *testing.T) {
 		}
 	})
 }
+
+func TestCacheSurvivesAPanicAndAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var v cachedValue[int]
+		get := func(result int, took time.Duration) int {
+			time.Sleep(2 * time.Second)
+			return v.getThrottled(time.Now(), time.Second, func() int {
+				time.Sleep(took)
+				return 6 / result
+			})
+		}
+
+		func() {
+			defer func() { _ = recover() }()
+			get(0, 0)
+		}()
+		get(1, 0)
+		get(2, time.Minute)
+		if got := get(3, 0); got != 2 {
+			t.Errorf("got %d; want the new value 2", got)
+		}
+	})
+}

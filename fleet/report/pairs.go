@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -23,12 +24,6 @@ const (
 	// fails, each node also polls one such partner in each recheckInterval.
 	recheckInterval = 15 * time.Second
 )
-
-// A PairCoverage is the coverage of the targets that a node and a partner must both list.
-type PairCoverage struct {
-	Partner string `json:"partner"`
-	Coverage
-}
 
 // A pairIndex has this node's shared targets by partner.
 type pairIndex struct {
@@ -87,7 +82,7 @@ func (l *localTargets) isPartial(component string) bool {
 }
 
 // markPartial completes the digests of partial lists in place, and returns its argument.
-func (l *localTargets) markPartial(digests []Digest) []Digest {
+func (l *localTargets) markPartial(digests []fleet.Digest) []fleet.Digest {
 	for i := range digests {
 		if d := &digests[i]; d.Clustered && l.isPartial(d.Component) {
 			d.IsPartial = true
@@ -103,7 +98,7 @@ func (l *localTargets) describePair(partner string) brief {
 	for _, s := range l.pairTargets().sets[partner] {
 		b.Digests = append(b.Digests, s.digest())
 	}
-	slices.SortFunc(b.Digests, func(x, y Digest) int { return cmp.Compare(x.Component, y.Component) })
+	slices.SortFunc(b.Digests, func(x, y fleet.Digest) int { return cmp.Compare(x.Component, y.Component) })
 	return b
 }
 
@@ -137,8 +132,8 @@ type pairChecker struct {
 // A pairCheck is the state of the comparisons with one partner.
 type pairCheck struct {
 	coverageTracker
-	faults   []PairCoverage // of the last comparison
-	agreed   uint64         // the checksum of this node's brief when both agreed; 0: they did not
+	faults   []fleet.PairCoverage // of the last comparison
+	agreed   uint64               // the checksum of this node's brief when both agreed; 0: they did not
 	polledAt time.Time
 }
 
@@ -191,7 +186,7 @@ func (c *pairChecker) choosePartners(now time.Time) (chosen []string) {
 
 // checkPairs compares the partial components among all with some partners. It returns the
 // disagreements with any partner.
-func (c *pairChecker) checkPairs(ctx context.Context, all map[string]*componentDigests) (faults []PairCoverage) {
+func (c *pairChecker) checkPairs(ctx context.Context, all map[string]*componentDigests) (faults []fleet.PairCoverage) {
 	isPartial := func(d *componentDigests) bool { return d.isPartial }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), isPartial) {
 		c.reset()
@@ -201,9 +196,9 @@ func (c *pairChecker) checkPairs(ctx context.Context, all map[string]*componentD
 	now := c.cfg.Now()
 	c.updatePartners(c.local.pairTargets().sets, c.cfg.View.Load().Digest(now))
 
-	var peers []Peer
+	var peers []fleet.Peer
 	for _, partner := range c.choosePartners(now) {
-		peers = append(peers, Peer{Name: partner})
+		peers = append(peers, fleet.Peer{Name: partner})
 		check := c.byPartner[partner]
 		check.faults = nil
 		check.agreed = 0
@@ -241,8 +236,8 @@ func (c *pairChecker) checkPair(ctx context.Context, theirs nodeResponse[brief],
 	for _, id := range slices.Sorted(maps.Keys(pair)) {
 		pair[id].partner = theirs.node
 		covered, _ := check.checkCoverage(ctx, pair[id], now)
-		if covered.hasProblem() {
-			check.faults = append(check.faults, PairCoverage{theirs.node, covered})
+		if covered.HasProblem() {
+			check.faults = append(check.faults, fleet.PairCoverage{theirs.node, covered})
 		}
 	}
 
@@ -253,7 +248,7 @@ func (c *pairChecker) checkPair(ctx context.Context, theirs nodeResponse[brief],
 }
 
 // addPairs adds the faults of the pairs that belong to the component of c.
-func (c *Coverage) addPairs(pairs []PairCoverage) {
+func addPairs(c *fleet.Coverage, pairs []fleet.PairCoverage) {
 	for _, p := range pairs {
 		if p.Component != c.Component {
 			continue
@@ -266,7 +261,7 @@ func (c *Coverage) addPairs(pairs []PairCoverage) {
 
 		disagree := slices.Concat(c.Disagree, p.Disagree)
 		slices.Sort(disagree)
-		c.Disagree = nonNil(slices.Compact(disagree))
+		c.Disagree = fleet.NonNil(slices.Compact(disagree))
 
 		c.Faults = append(c.Faults, p.Faults[:min(len(p.Faults), maxFaults-len(c.Faults))]...)
 		if c.Since.IsZero() || p.Since.Before(c.Since) {
@@ -276,7 +271,7 @@ func (c *Coverage) addPairs(pairs []PairCoverage) {
 }
 
 // addUnlisted adds a fault for each host that its owner has not listed. Its pods may be known to no node.
-func (c *Coverage) addUnlisted(nodes []Node) {
+func addUnlisted(c *fleet.Coverage, nodes []fleet.Node) {
 	for i := range nodes {
 		n := &nodes[i]
 		if len(n.UnlistedHosts) > 0 {
@@ -287,7 +282,7 @@ func (c *Coverage) addUnlisted(nodes []Node) {
 			c.UnlistedHosts++
 			if len(c.Faults) < maxFaults {
 				text := n.Name + " has not listed the pods of this host, so nobody scrapes them; see the health of its discovery"
-				c.Faults = append(c.Faults, Fault{URL: "host " + host, Owners: []string{}, Text: text})
+				c.Faults = append(c.Faults, fleet.Fault{URL: "host " + host, Owners: []string{}, Text: text})
 			}
 		}
 	}
@@ -295,9 +290,9 @@ func (c *Coverage) addUnlisted(nodes []Node) {
 
 // mergePartial returns the coverage that this node has found, in which that of partial components
 // is replaced by the sum over all nodes.
-func mergePartial(found []Coverage, nodes []Node) []Coverage {
+func mergePartial(found []fleet.Coverage, nodes []fleet.Node) []fleet.Coverage {
 	owned := map[string]int{}
-	var pairs []PairCoverage
+	var pairs []fleet.PairCoverage
 	isCounted := map[[3]string]bool{} // both nodes of a pair report its faults
 
 	for i := range nodes {
@@ -316,16 +311,16 @@ func mergePartial(found []Coverage, nodes []Node) []Coverage {
 		}
 	}
 
-	merged := slices.DeleteFunc(slices.Clone(found), func(c Coverage) bool { return owned[c.Component] > 0 })
+	merged := slices.DeleteFunc(slices.Clone(found), func(c fleet.Coverage) bool { return owned[c.Component] > 0 })
 	for id, n := range owned {
 		if n > 0 { // otherwise no node serves, which this node has found by itself
-			c := Coverage{Component: id, Clustered: true, Targets: n, Disagree: []string{}, Faults: []Fault{}}
-			c.addUnlisted(nodes)
-			c.addPairs(pairs)
+			c := fleet.Coverage{Component: id, Clustered: true, Targets: n, Disagree: []string{}, Faults: []fleet.Fault{}}
+			addUnlisted(&c, nodes)
+			addPairs(&c, pairs)
 			merged = append(merged, c)
 		}
 	}
 
-	slices.SortFunc(merged, func(a, b Coverage) int { return cmp.Compare(a.Component, b.Component) })
+	slices.SortFunc(merged, func(a, b fleet.Coverage) int { return cmp.Compare(a.Component, b.Component) })
 	return merged
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -29,6 +30,7 @@ func newSharedDiscoveryCluster(t *testing.T, size int) *testCluster {
 		}
 		h.view.Set(owner.NewView(members...))
 		h.cfg.HasPartialTargets = func(string) bool { return true }
+		h.applyConfig()
 		h.listPods(func(int) bool { return true })
 	}
 	return w
@@ -116,6 +118,7 @@ func TestEachDroppedPodIsReportedByOneNode(t *testing.T) {
 				}
 				return relabellings
 			}
+			h.applyConfig()
 		}
 		for _, h := range w.nodes {
 			found := h.FindDroppedByPeers(t.Context(), DroppedQuery{Text: ":9100", Limit: 3})
@@ -166,7 +169,7 @@ func TestEventsAddUpTheTargetsThatEachNodeHasSeenMove(t *testing.T) {
 		defer w.run()()
 		time.Sleep(time.Second)
 		owned, date := w.nodes["n001"].Node().Load.Owned, time.Now().Add(5*time.Second)
-		w.changeMember("n001", func(p *Peer) { p.Until = date }, func(m *owner.Member) { m.Until = date })
+		w.changeMember("n001", func(p *fleet.Peer) { p.Until = date }, func(m *owner.Member) { m.Until = date })
 		time.Sleep(10 * time.Second)
 		events := w.nodes["n000"].Events(t.Context())
 		if last := events[len(events)-1]; last.Moved != owned || last.Text != fmt.Sprintf("n001 left; others took over %d targets", owned) {

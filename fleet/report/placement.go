@@ -8,6 +8,8 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // findOwner returns the node that claims r. For an unclaimed target, it returns the owner in this
@@ -18,7 +20,7 @@ func (t *targetTable) findOwner(r *targetRow) string {
 	}
 
 	m, ok := r.Target.Owner(t.view, nextSlot(&r.Target, t.at))
-	if ok && r.Clustered && slices.ContainsFunc(t.silent, func(s Silent) bool { return s.Name == m.Name }) {
+	if ok && r.Clustered && slices.ContainsFunc(t.silent, func(s fleet.Silent) bool { return s.Name == m.Name }) {
 		return m.Name
 	}
 	return ""
@@ -29,7 +31,7 @@ func (t *targetTable) buildPlacement(r *targetRow) Placement {
 	p := Placement{
 		Target:    r.Target,
 		Owner:     t.findOwner(r),
-		Known:     nonNil(r.known),
+		Known:     fleet.NonNil(r.known),
 		Next:      nextSlot(&r.Target, t.at),
 		DownSince: r.downSince,
 	}
@@ -138,13 +140,13 @@ func (t *targetTable) describeNextOwner(r *targetRow, p *Placement) string {
 // An ownerHistory holds the past and announced changes of ownership.
 type ownerHistory struct {
 	view        owner.View // includes past members and loans
-	events      []Event
+	events      []fleet.Event
 	changeTimes []time.Time // effective times of the changes in view, ascending
 }
 
-// newOwnerHistory returns a snapshot of t.
-func newOwnerHistory(t *timeline) ownerHistory {
-	h := ownerHistory{view: t.historyView(), events: t.listEvents()}
+// newOwnerHistory returns a snapshot of the timeline of o.
+func newOwnerHistory(o *fleet.Observer) ownerHistory {
+	h := ownerHistory{view: o.HistoryView(), events: o.ListEvents()}
 	h.changeTimes = h.view.EffectiveTimes(time.Time{}, time.Now().Add(maxLookahead))
 	return h
 }
@@ -188,17 +190,59 @@ func (h *ownerHistory) explainMove(since time.Time, previous, current string, no
 
 		at := humanize.TimeInUTC(since)
 		switch {
-		case e.Node == current && normalizeKind(e.Kind) == eventJoined:
+		case e.Node == current && fleet.NormalizeEventKind(e.Kind) == fleet.EventJoined:
 			return fmt.Sprintf("%s joined %s and is first on the ring; %s was before", current, at, previous)
-		case e.Node == previous && e.Kind == eventLeft:
+		case e.Node == previous && e.Kind == fleet.EventLeft:
 			return fmt.Sprintf("%s left %s, %s is next on the ring", previous, at, current)
-		case e.Node == previous && e.Kind == eventDied:
+		case e.Node == previous && e.Kind == fleet.EventDied:
 			return fmt.Sprintf("%s died %s, %s is next on the ring", previous, at, current)
-		case e.Node == previous && e.Kind == eventAside:
+		case e.Node == previous && e.Kind == fleet.EventAside:
 			return fmt.Sprintf("%s stepped aside %s, %s is next on the ring", previous, at, current)
-		case e.Node == previous && e.Kind == eventFenced:
+		case e.Node == previous && e.Kind == fleet.EventFenced:
 			return fmt.Sprintf("%s withdrew %s, %s is next on the ring", previous, at, current)
 		}
 	}
 	return ""
+}
+
+// explainLoan describes the loan that determined the owner of a target, or returns "". p.Since and
+// p.Previous must be set from findLastMove.
+func (h *ownerHistory) explainLoan(locator owner.Locator, p *Placement, now time.Time) string {
+	a, _ := h.view.Assign(locator, now)
+	lent := a.LentSince
+	i := slices.IndexFunc(h.events, func(e fleet.Event) bool {
+		return e.Busy != "" && e.Node == p.Previous && e.Date.Equal(p.Since)
+	})
+	if i < 0 && lent.IsZero() {
+		return ""
+	}
+	if i < 0 {
+		return fmt.Sprintf("lent since %s, so that the load is even", humanize.TimeInUTC(lent))
+	}
+
+	cause := h.events[i].Busy + " was busy"
+	if h.events[i].Busy != p.Previous {
+		cause += " and " + p.Previous + " made room"
+	}
+
+	if lent.IsZero() {
+		return fmt.Sprintf("here again since %s, because %s", humanize.TimeInUTC(p.Since), cause)
+	}
+	return fmt.Sprintf("here since %s, lent, because %s", humanize.TimeInUTC(p.Since), cause)
+}
+
+// A Placement is a target with its owner. It is an element of the responses of
+// /api/v0/fleet/targets and /api/v0/fleet/owner.
+type Placement struct {
+	status.Target
+	Owner     string    `json:"owner"`              // "": unowned
+	Owners    []string  `json:"owners,omitempty"`   // if there are several
+	Since     time.Time `json:"since,omitzero"`     // when the owner took it over, if recorded
+	Previous  string    `json:"previous,omitempty"` // the previous owner, if recorded
+	DownSince time.Time `json:"downSince,omitzero"` // start of the outage, across owners; zero: it is not down
+	Next      time.Time `json:"next"`               // the next slot
+	Known     []string  `json:"known"`              // nodes that have discovered the target
+	Why       string    `json:"why"`                // a sentence that explains the choice of owner
+
+	ByHostName bool `json:"byHostName,omitempty"` // the name of its host places it on the ring, because discovery is shared
 }

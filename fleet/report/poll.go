@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // maxConcurrentRequests limits the requests of one poll that are in flight.
@@ -23,7 +25,7 @@ type poller struct {
 // A pollResult holds the responses of all polled nodes to one request.
 type pollResult[T any] struct {
 	responses []nodeResponse[T] // the first is this node's
-	silent    []Silent
+	silent    []fleet.Silent
 }
 
 // A nodeResponse is the response of one node.
@@ -44,11 +46,11 @@ func (r pollResult[T]) values() []T {
 // pollAll sends req to all live peers, and returns when each has responded or timed out. self
 // produces this node's own response.
 func pollAll[T any](ctx context.Context, p *poller, req request, self func() T) pollResult[T] {
-	return pollPeers(ctx, p, p.listLivePeers(), req, self)
+	return pollPeers(ctx, p, p.cfg.ListLivePeers(), req, self)
 }
 
 // pollPeers is like pollAll, but polls only the given peers.
-func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request, self func() T) pollResult[T] {
+func pollPeers[T any](ctx context.Context, p *poller, peers []fleet.Peer, req request, self func() T) pollResult[T] {
 	timeout := cmp.Or(req.timeout, requestTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -69,13 +71,13 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request,
 	result := pollResult[T]{responses: []nodeResponse[T]{{p.cfg.Self, self()}}}
 	wg.Wait()
 
-	listPeers := sync.OnceValue(p.listPeers)
+	listPeers := sync.OnceValue(p.cfg.ListPeers)
 	for i, peer := range peers {
 		if errs[i] != nil && hasLeft(peer, listPeers(), p.cfg.Now()) {
 			continue
 		}
 		if err := errs[i]; err != nil {
-			result.silent = append(result.silent, Silent{
+			result.silent = append(result.silent, fleet.Silent{
 				Name:      peer.Name,
 				Addr:      peer.Addr,
 				State:     peer.State,
@@ -92,8 +94,8 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request,
 
 // hasLeft reports whether the current state of peers shows that a polled peer has left as announced.
 // Its process may end at any time then.
-func hasLeft(polled Peer, peers []Peer, now time.Time) bool {
-	i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == polled.Name && p.Instance == polled.Instance })
+func hasLeft(polled fleet.Peer, peers []fleet.Peer, now time.Time) bool {
+	i := slices.IndexFunc(peers, func(p fleet.Peer) bool { return p.Name == polled.Name && p.Instance == polled.Instance })
 	if i < 0 || peers[i].Down || peers[i].Foreign || peers[i].Aside != "" {
 		return false
 	}
@@ -102,40 +104,27 @@ func hasLeft(polled Peer, peers []Peer, now time.Time) bool {
 	return peers[i].Gone || hasStoppedServing
 }
 
-// listPeers returns all known nodes, including this one and departed ones.
-func (p *poller) listPeers() []Peer {
-	if p.cfg.Peers == nil {
-		return nil
-	}
-	return p.cfg.Peers()
-}
-
-// listLivePeers returns the other nodes that have not departed.
-func (p *poller) listLivePeers() []Peer {
-	return slices.DeleteFunc(p.listPeers(), func(peer Peer) bool { return peer.Self || peer.Gone })
-}
-
 // listWatched returns the peers to poll at rest. In a small cluster, these are all peers.
-func (p *poller) listWatched() (peers []Peer, isLarge bool) {
-	peers = p.listLivePeers()
+func (p *poller) listWatched() (peers []fleet.Peer, isLarge bool) {
+	peers = p.cfg.ListLivePeers()
 	reporting := 0
 	for i := range peers {
 		if !peers[i].Foreign {
 			reporting++
 		}
 	}
-	if p.cfg.Watched == nil || reporting <= maxSmallPeers {
+	if p.cfg.Watched == nil || reporting <= fleet.MaxSmallPeers {
 		return peers, false
 	}
 
 	names := p.cfg.Watched()
-	return slices.DeleteFunc(peers, func(peer Peer) bool { return !slices.Contains(names, peer.Name) }), true
+	return slices.DeleteFunc(peers, func(peer fleet.Peer) bool { return !slices.Contains(names, peer.Name) }), true
 }
 
 // newSilent describes a node whose request failed with err.
-func (p *poller) newSilent(node string, err error) Silent {
-	s := Silent{Name: node, Reason: describeRequestError(err, requestTimeout)}
-	for _, peer := range p.listLivePeers() {
+func (p *poller) newSilent(node string, err error) fleet.Silent {
+	s := fleet.Silent{Name: node, Reason: describeRequestError(err, requestTimeout)}
+	for _, peer := range p.cfg.ListLivePeers() {
 		if peer.Name == node {
 			s.Addr = peer.Addr
 			s.IsForeign = peer.Foreign
@@ -153,7 +142,7 @@ func detachContext(ctx context.Context) context.Context { return context.Without
 var errForeign = errors.New("it is a node of Grafana Alloy, which does not report")
 
 // sendRequest sends req to one peer and decodes the response.
-func sendRequest[T any](ctx context.Context, p *poller, peer Peer, req request) (response T, err error) {
+func sendRequest[T any](ctx context.Context, p *poller, peer fleet.Peer, req request) (response T, err error) {
 	if peer.Foreign {
 		return response, errForeign
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
@@ -13,7 +14,7 @@ import (
 // Proposals are rules for the largest metric families.
 type Proposals struct {
 	Families []volume.Family `json:"families"`
-	Silent   []Silent        `json:"silent"` // their series are not counted
+	Silent   []fleet.Silent  `json:"silent"` // their series are not counted
 }
 
 // A proposer proposes rules for the fleet in two rounds of requests. The first finds the largest
@@ -46,10 +47,10 @@ func (p *proposer) proposeRules(ctx context.Context, q volume.Query, matchers se
 
 	result := &Proposals{
 		Families: volume.Propose(matchers, candidates, slices.Concat(groups.values()...)),
-		Silent:   nonNil(groups.silent),
+		Silent:   fleet.NonNil(groups.silent),
 	}
 	for _, s := range families.silent {
-		if !slices.ContainsFunc(result.Silent, func(other Silent) bool { return other.Name == s.Name }) {
+		if !slices.ContainsFunc(result.Silent, func(other fleet.Silent) bool { return other.Name == s.Name }) {
 			result.Silent = append(result.Silent, s)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -165,18 +166,33 @@ func (t *targetTable) selectPage(m matcher) Page {
 			continue
 		}
 
-		p.Counts.add(r.Health, 1)
+		p.Counts.Add(r.Health, 1)
 		jobCounts(p.Jobs).addTarget(&r.Target)
 		l := rowWithOwner{r, owner}
 		if m.matchesHealth(r.Health) && first.isCandidate(l) {
 			first.add(l)
 		}
 	}
-	p.Matched = p.Counts.forHealth(m.Health)
+	p.Matched = p.Counts.ForHealth(m.Health)
 
 	found := first.sortedRows()
 	for _, l := range found[min(m.Offset, len(found)):] {
 		p.Targets = append(p.Targets, t.buildPlacement(l.targetRow))
 	}
 	return p
+}
+
+// A Query selects placements.
+type Query struct {
+	Text          string    // part of a URL or of a label's value
+	Matchers      string    // label selector as in PromQL: {job="a",env=~"p.*"}
+	Component     string    // ID; "": all
+	Owner         string    // node; "": all
+	Health        string    // unknown, up or down; "": all
+	Sort          string    // url (default), owner, health, duration or samples; a leading - reverses the order
+	URL           string    // exact URL of the target; "": any
+	Key           owner.Key // of the target; 0: any
+	Offset, Limit int       // Limit 0: 50
+
+	ByJob bool `json:",omitempty"` // count the targets of each job, and sort equal ones by job
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -180,7 +181,7 @@ func TestAlloyPeersAreReported(t *testing.T) {
 		members := append([]owner.Member{{Name: "alloy", Peer: true}}, w.nodes["a"].view.Load().Members()...)
 		for _, h := range w.nodes {
 			h.view.Set(owner.NewView(members...))
-			h.peers = append(h.peers, Peer{Name: "alloy", Addr: "alloy:1", State: "participant", Foreign: true})
+			h.peers = append(h.peers, fleet.Peer{Name: "alloy", Addr: "alloy:1", State: "participant", Foreign: true})
 		}
 		w.setTargets(func(string) []string { return newAddresses(30) })
 		page, err := w.nodes["a"].Targets(t.Context(), Query{Owner: "alloy"})

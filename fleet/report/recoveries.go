@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Peers keep copies of a node's outages, and count them when they take over its targets. A node can
@@ -98,10 +99,10 @@ func (r *outageReaders) add(name string, now time.Time) {
 }
 
 // filter removes the peers that do not poll.
-func (r *outageReaders) filter(peers []Peer) []Peer {
+func (r *outageReaders) filter(peers []fleet.Peer) []fleet.Peer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.DeleteFunc(peers, func(p Peer) bool { return r.polledAt[p.Name].IsZero() })
+	return slices.DeleteFunc(peers, func(p fleet.Peer) bool { return r.polledAt[p.Name].IsZero() })
 }
 
 // announceRecoveries sends recoveries to the peers that poll this node's outages, until ctx is done.
@@ -122,7 +123,7 @@ func (e *outageExchange) announceRecoveries(ctx context.Context, scanTargets fun
 		}
 
 		for batch := range slices.Chunk(e.outages.takeUnannounced(), maxRecoveriesPerRequest) {
-			peers := e.readers.filter(e.poller.listLivePeers())
+			peers := e.readers.filter(e.cfg.ListLivePeers())
 			req := request{Want: wantRecovered, Recoveries: batch}
 			pollPeers(ctx, e.poller, peers, req, func() struct{} { return struct{}{} })
 		}

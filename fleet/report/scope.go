@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // In a large cluster, a node requests briefs only from the peers that it watches. One node, the surveyor,
@@ -19,9 +20,6 @@ const (
 	// standInPeriod is how long a node surveys after a request for the status has found no surveyor. It
 	// exceeds driftGracePeriod.
 	standInPeriod = 5 * time.Minute
-
-	// maxSmallPeers is the number of peers of a node in the largest small cluster.
-	maxSmallPeers = 15
 
 	// maxHops is the number of times that a peak is forwarded. It exceeds the distance between any
 	// two nodes, and makes an outdated peak expire.
@@ -106,14 +104,14 @@ func (e *briefExchange) isSurveyor() bool {
 
 // findCheck returns the latest check of the whole cluster. If no surveyor responds with one, this node
 // stands in.
-func (r *Reporter) findCheck(polled pollResult[Node]) checkResult {
+func (r *Reporter) findCheck(polled pollResult[fleet.Node]) checkResult {
 	own := r.lastCheck.Load()
 	if own.scope == smallCluster {
 		return own
 	}
 
 	// Of two nodes that survey, the later one by name only stands in, and has had less time.
-	i := slices.IndexFunc(polled.responses[1:], func(s nodeResponse[Node]) bool {
+	i := slices.IndexFunc(polled.responses[1:], func(s nodeResponse[fleet.Node]) bool {
 		hasPriority := own.scope == watchedPeers || s.node < r.cfg.Self
 		return s.value.Coverage != nil && hasPriority
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
@@ -31,6 +32,7 @@ func newWatchingCluster(t *testing.T, size int) *testCluster {
 			watched = append(watched, names[order[(position+step)%size]])
 		}
 		w.nodes[names[i]].cfg.Watched = func() []string { return watched }
+		w.nodes[names[i]].applyConfig()
 	}
 	w.setTargets(func(string) []string { return newAddresses(30) })
 	return w
@@ -50,6 +52,7 @@ func countRequests(h *testNode) *requestCounter {
 		c.mu.Unlock()
 		return h.send(ctx, node, body)
 	}
+	h.applyConfig()
 	return c
 }
 
@@ -84,7 +87,11 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 	if peers != 15 {
 		t.Errorf("a node of 16 polls %d peers", peers)
 	}
-	if _, peers := f(pickLargeSize(t), func(w *testCluster) { w.nodes["n002"].cfg.Watched = nil }); peers != pickLargeSize(t)-1 {
+	watchAll := func(w *testCluster) {
+		w.nodes["n002"].cfg.Watched = nil
+		w.nodes["n002"].applyConfig()
+	}
+	if _, peers := f(pickLargeSize(t), watchAll); peers != pickLargeSize(t)-1 {
 		t.Errorf("a node without Config.Watched polls %d peers", peers)
 	}
 	for name, change := range map[string]func(*testCluster){
@@ -157,7 +164,7 @@ func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 			for range 90 {
 				time.Sleep(time.Second)
 				until := time.Now().Add(time.Hour)
-				w.changeMember("n020", func(*Peer) {}, func(m *owner.Member) { m.Until = until })
+				w.changeMember("n020", func(*fleet.Peer) {}, func(m *owner.Member) { m.Until = until })
 				behind.Set(old)
 			}
 		})
@@ -174,7 +181,7 @@ func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 
 // findDetectionLimit returns the time in which a difference is reported.
 func (tc *testCluster) findDetectionLimit() time.Duration {
-	if len(tc.names) > maxSmallPeers+1 {
+	if len(tc.names) > fleet.MaxSmallPeers+1 {
 		return surveyInterval + 3*interval
 	}
 	return 3 * interval
@@ -188,6 +195,7 @@ func TestANodeThatIsAskedStandsInForASurveyorWithoutAResult(t *testing.T) {
 			response, err := h.send(ctx, node, body)
 			return bytes.ReplaceAll(response, []byte(`"coverage"`), []byte(`"unknown"`)), err
 		}
+		h.applyConfig()
 
 		w.nodes["n010"].setTargets(newAddresses(10)...)
 		defer w.run()()
@@ -242,7 +250,7 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 		for _, name := range []string{"n010", "n020"} {
 			died := time.Now()
 			w.nodes[name].stopped.Store(true)
-			w.changeMember(name, func(p *Peer) {
+			w.changeMember(name, func(p *fleet.Peer) {
 				p.Down = true
 				p.Gone = true
 				p.DownAt = died
@@ -292,12 +300,13 @@ func TestSlowPeersArePolledLessOften(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWatchingCluster(t, 5)
 			counter := countRequests(w.nodes["n002"])
-			cfg := &w.nodes["n002"].cfg
-			ask := cfg.Ask
-			cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
+			h := w.nodes["n002"]
+			ask := h.cfg.Ask
+			h.cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
 				time.Sleep(latency)
 				return ask(ctx, node, request)
 			}
+			h.applyConfig()
 
 			defer w.run()()
 			time.Sleep(6100 * time.Millisecond)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Signals holds the throughput of each signal that is in use, summed over all nodes. It is the
@@ -13,7 +14,7 @@ type Signals struct {
 	Nodes   int                 `json:"nodes"`  // number of nodes that responded
 	Window  time.Duration       `json:"window"` // of the rates
 	Signals []accounting.Signal `json:"signals"`
-	Silent  []Silent            `json:"silent"`
+	Silent  []fleet.Silent      `json:"silent"`
 
 	// WithoutHistory is always empty. It is a documented field of the API.
 	WithoutHistory []string `json:"withoutHistory"`
@@ -25,12 +26,12 @@ const signalsTTLPerPeer = 150 * time.Millisecond
 
 // Signals returns the items that enter and leave the fleet, with an hour of history.
 func (r *Reporter) Signals(ctx context.Context) Signals {
-	peers := r.poller.listLivePeers()
+	peers := r.cfg.ListLivePeers()
 	ttl := max(cacheTTL, time.Duration(len(peers))*signalsTTLPerPeer)
 	return r.signals.get(r.cfg.Now(), ttl, func() Signals { return r.pollSignals(detachContext(ctx), peers) })
 }
 
-func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
+func (r *Reporter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals {
 	q := accounting.Query{}.Normalize(r.cfg.Now())
 	req := request{Want: wantBalance, Balance: q, BySignal: true}
 	polled := pollPeers(ctx, r.poller, peers, req, func() nodeSignals { return r.sumLocalSignals(q) })
@@ -43,7 +44,7 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 	}
 
 	// A large cluster relies on the copies of the neighbours, which take less memory.
-	if len(peers) <= maxSmallPeers {
+	if len(peers) <= fleet.MaxSmallPeers {
 		r.copies.addResponses(peers, polled.responses, q.End)
 	}
 	for _, c := range selectCopies(r.copies.list(), polled.responses, q.End) {
@@ -59,7 +60,7 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 		Nodes:          len(polled.responses),
 		Window:         q.Window,
 		Signals:        sums,
-		Silent:         nonNil(polled.silent),
+		Silent:         fleet.NonNil(polled.silent),
 		WithoutHistory: []string{},
 	}
 }
@@ -82,7 +83,7 @@ func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
 		Signals: signals,
 		Sizes:   r.listClusterSizes(q.End),
 		Since:   r.earlier.Since.Round(0),
-		Copies:  r.copies.listDeparted(r.poller.listLivePeers()),
+		Copies:  r.copies.listDeparted(r.cfg.ListLivePeers()),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const (
@@ -115,7 +116,7 @@ type copyStore struct {
 }
 
 // addResponses stores the histories of the peers that have responded to a query that ends at end.
-func (s *copyStore) addResponses(peers []Peer, responses []nodeResponse[nodeSignals], end time.Time) {
+func (s *copyStore) addResponses(peers []fleet.Peer, responses []nodeResponse[nodeSignals], end time.Time) {
 	instances := map[string]string{}
 	for _, p := range peers {
 		instances[p.Name] = cmp.Or(instances[p.Name], p.Instance)
@@ -143,7 +144,7 @@ func (s *copyStore) list() []historyCopy {
 }
 
 // listDeparted returns the latest copies from processes that are not among the live peers.
-func (s *copyStore) listDeparted(live []Peer) []historyCopy {
+func (s *copyStore) listDeparted(live []fleet.Peer) []historyCopy {
 	isAlive := map[incarnation]bool{}
 	for _, p := range live {
 		isAlive[incarnation{p.Name, p.Instance}] = !p.Down
@@ -156,7 +157,7 @@ func (s *copyStore) listDeparted(live []Peer) []historyCopy {
 // followNeighbour keeps a copy of one peer's history until ctx is done.
 func (r *Reporter) followNeighbour(ctx context.Context) {
 	for r.cfg.Balances != nil && backoff.Sleep(ctx, copyEvery) {
-		peers := chooseNeighbour(r.cfg.Self, r.poller.listLivePeers())
+		peers := chooseNeighbour(r.cfg.Self, r.cfg.ListLivePeers())
 		q := accounting.Query{}.Normalize(r.cfg.Now())
 		req := request{Want: wantBalance, Balance: q, BySignal: true}
 
@@ -166,13 +167,13 @@ func (r *Reporter) followNeighbour(ctx context.Context) {
 }
 
 // chooseNeighbour returns the peer that follows self in the ring of names, if there is one.
-func chooseNeighbour(self string, peers []Peer) []Peer {
-	peers = slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Foreign || p.Down })
+func chooseNeighbour(self string, peers []fleet.Peer) []fleet.Peer {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p fleet.Peer) bool { return p.Foreign || p.Down })
 	if len(peers) == 0 {
 		return nil
 	}
 
-	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
-	next := max(0, slices.IndexFunc(peers, func(p Peer) bool { return p.Name > self }))
+	slices.SortFunc(peers, func(a, b fleet.Peer) int { return cmp.Compare(a.Name, b.Name) })
+	next := max(0, slices.IndexFunc(peers, func(p fleet.Peer) bool { return p.Name > self }))
 	return peers[next : next+1]
 }

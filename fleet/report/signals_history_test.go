@@ -29,13 +29,20 @@ func (c steadyCluster) restart(name string, history []byte) {
 	n := c.nodes[name]
 	cfg := n.cfg
 	cfg.Registry = nil
+	cfg.View = n.view
 	cfg.History = history
 	cfg.Balances = func(q accounting.Query) []accounting.Balance {
 		return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
 	}
 
 	n.Reporter = New(cfg)
-	n.timeline.update(name, nil, n.view.Load(), time.Now(), func() []owner.Locator { return nil })
+
+	// The Observer records the View once.
+	ctx, cancel := context.WithCancel(c.t.Context())
+	n.observer.Run(ctx, func() <-chan struct{} {
+		cancel()
+		return nil
+	})
 }
 
 func (c steadyCluster) readFor(d time.Duration) {

@@ -1,28 +1,11 @@
 package report
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
-
-// recordSkippedScrapes adds an event for n scrapes that this node has skipped since the given time.
-// The event names their targets.
-func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
-	now := r.cfg.Now()
-	names := r.local.findSkippedTargets(since)
-	r.losses.setSkippedTargets(names, now)
-
-	e := Event{At: now, Seen: r.cfg.Self, Node: r.cfg.Self, Kind: eventSkipped, Moved: -1}
-	e.Text = fmt.Sprintf("%s skipped %s", e.Node, humanize.CountOf(n, "scrape"))
-	if len(names) > 0 {
-		e.Text += " of " + humanize.List(names)
-	}
-	r.timeline.addEvents(e)
-}
 
 // findSkippedTargets returns the URLs of the targets for which this node has missed an owned slot
 // since the given time.

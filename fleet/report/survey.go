@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -18,7 +19,7 @@ import (
 const surveyTimeout = 20 * time.Second
 
 // SurveySeries returns the sum of all nodes' responses to q. It fails if q is invalid.
-func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volume.Survey, []Silent, error) {
+func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volume.Survey, []fleet.Silent, error) {
 	var sum volume.Survey
 	if _, err := selector.Parse(q.Selector); err != nil {
 		return sum, nil, err
@@ -36,7 +37,7 @@ func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volu
 	for _, part := range polled.values() {
 		sum.Add(part)
 	}
-	return sum, nonNil(polled.silent), nil
+	return sum, fleet.NonNil(polled.silent), nil
 }
 
 // surveySeries returns this node's response to q.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -14,7 +15,7 @@ type targetTable struct {
 	at     time.Time
 	view   owner.View
 	rows   []targetRow
-	silent []Silent
+	silent []fleet.Silent
 
 	history ownerHistory
 }
@@ -40,7 +41,7 @@ type tableLoader struct {
 	cfg      *Config
 	poller   *poller
 	local    *localTargets
-	timeline *timeline
+	observer *fleet.Observer
 
 	rows  cachedValue[targetTable]
 	lists targetListCache
@@ -48,11 +49,11 @@ type tableLoader struct {
 
 // loadTable returns the targets of the fleet, at most a second old. It does not poll the given
 // silent nodes.
-func (l *tableLoader) loadTable(ctx context.Context, silent ...Silent) targetTable {
+func (l *tableLoader) loadTable(ctx context.Context, silent ...fleet.Silent) targetTable {
 	return l.rows.get(l.cfg.Now(), cacheTTL, func() targetTable {
 		ctx := detachContext(ctx)
-		peers := slices.DeleteFunc(l.poller.listLivePeers(), func(p Peer) bool {
-			return slices.ContainsFunc(silent, func(s Silent) bool { return s.Name == p.Name })
+		peers := slices.DeleteFunc(l.cfg.ListLivePeers(), func(p fleet.Peer) bool {
+			return slices.ContainsFunc(silent, func(s fleet.Silent) bool { return s.Name == p.Name })
 		})
 
 		polled := pollPeers(ctx, l.poller, peers, request{Want: wantServed}, l.local.listServed)
@@ -63,8 +64,8 @@ func (l *tableLoader) loadTable(ctx context.Context, silent ...Silent) targetTab
 			at:      l.cfg.Now(),
 			view:    l.cfg.View.Load(),
 			rows:    buildRows(reports),
-			silent:  nonNil(append(polled.silent, failed...)),
-			history: newOwnerHistory(l.timeline),
+			silent:  fleet.NonNil(append(polled.silent, failed...)),
+			history: newOwnerHistory(l.observer),
 		}
 	})
 }
@@ -123,7 +124,7 @@ type rowBuilder struct {
 
 // A nodeGroup is a set of nodes with the same targets in one component.
 type nodeGroup struct {
-	digest Digest
+	digest fleet.Digest
 	nodes  []string
 	list   []status.Target
 }

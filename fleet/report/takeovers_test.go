@@ -6,20 +6,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestScrapesOfAPeerThatWasCutOffAreNotSkipped(t *testing.T) {
-	f := func(name string, returns func(*Peer), ownSkips int64, wantProblem bool) {
+	f := func(name string, returns func(*fleet.Peer), ownSkips int64, wantProblem bool) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b")
 			a := w.nodes["a"]
 			a.cfg.TargetSummary = func() []status.TargetSummary {
 				return []status.TargetSummary{{SlotsMissed: a.describe().Load.SlotsMissed}}
 			}
+			a.applyConfig()
 			defer w.run()()
 
-			step := func(change func(*Peer), missed int64) {
+			step := func(change func(*fleet.Peer), missed int64) {
 				a.mu.Lock()
 				change(&a.peers[1])
 				a.node.Load.SlotsMissed += missed
@@ -27,16 +29,16 @@ func TestScrapesOfAPeerThatWasCutOffAreNotSkipped(t *testing.T) {
 				time.Sleep(16 * time.Second)
 			}
 			hasProblem := func() bool {
-				return slices.ContainsFunc(a.Node().Details, func(p NodeProblem) bool { return p.Severity == SeverityLost })
+				return slices.ContainsFunc(a.Node().Details, func(p fleet.NodeProblem) bool { return p.Severity == fleet.SeverityLost })
 			}
 
 			time.Sleep(time.Second)
-			step(func(p *Peer) { p.Down = true }, 20)
+			step(func(p *fleet.Peer) { p.Down = true }, 20)
 			if !hasProblem() {
 				t.Errorf("%s: no scrapes are skipped while the peer is dead", name)
 			}
 
-			step(func(p *Peer) {
+			step(func(p *fleet.Peer) {
 				p.Down = false
 				returns(p)
 			}, ownSkips)
@@ -45,8 +47,8 @@ func TestScrapesOfAPeerThatWasCutOffAreNotSkipped(t *testing.T) {
 			}
 		})
 	}
-	f("split", func(*Peer) {}, 0, false)
-	f("split and overload", func(*Peer) {}, 5, true)
-	f("pause", func(p *Peer) { p.From = time.Now() }, 0, true)
-	f("restart", func(p *Peer) { p.Instance = "b2" }, 0, true)
+	f("split", func(*fleet.Peer) {}, 0, false)
+	f("split and overload", func(*fleet.Peer) {}, 5, true)
+	f("pause", func(p *fleet.Peer) { p.From = time.Now() }, 0, true)
+	f("restart", func(p *fleet.Peer) { p.Instance = "b2" }, 0, true)
 }

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/tap"
 )
 
 // PollTap returns the new items of all nodes. If this node rejects the request, the others are not
 // polled, so a client gets no data through a node that has live debugging off.
-func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []Silent, error) {
+func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []fleet.Silent, error) {
 	own, err := r.pollTapHere(req)
 	if err != nil {
 		return nil, nil, err

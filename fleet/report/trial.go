@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -84,7 +85,7 @@ func (r *trialRunner) runTrial(ctx context.Context, t *Trial, req request) {
 	if t.Node == r.cfg.Self {
 		s = r.tryHere(ctx, req)
 	} else {
-		s, err = sendRequest[status.Scrape](ctx, r.poller, Peer{Name: t.Node}, req)
+		s, err = sendRequest[status.Scrape](ctx, r.poller, fleet.Peer{Name: t.Node}, req)
 	}
 	if err != nil {
 		s.Err = "the node could not be asked: " + cmp.Or(context.Cause(ctx), err).Error()

@@ -31,6 +31,7 @@ func TestTargetIsTriedFromItsOwnerAndTwoOtherNodes(t *testing.T) {
 				}
 				return status.Scrape{Bytes: 7}
 			}
+			h.applyConfig()
 		}
 		check := func(wantFetches int32) {
 			t.Helper()

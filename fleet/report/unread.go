@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Unread lists the logs that only a dead node could read, such as its files.
@@ -76,7 +77,7 @@ func (l *logReporter) followPeerLogs(ctx context.Context) {
 // pollPeerLogs requests the local logs of the watched peers that are due.
 func (l *logReporter) pollPeerLogs(ctx context.Context) {
 	due := l.peerLogs.takeDue(l.cfg.Watched(), l.cfg.Now())
-	peers := slices.DeleteFunc(l.poller.listLivePeers(), func(p Peer) bool { return !slices.Contains(due, p.Name) })
+	peers := slices.DeleteFunc(l.cfg.ListLivePeers(), func(p fleet.Peer) bool { return !slices.Contains(due, p.Name) })
 
 	polled := pollPeers(ctx, l.poller, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} })
 	l.peerLogs.store(polled.responses[1:])
@@ -91,7 +92,7 @@ func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
 	if p.known == nil {
 		p.known = map[string]knownLogs{}
 	}
-	maps.DeleteFunc(p.known, func(_ string, k knownLogs) bool { return now.Sub(k.requested) > deathReportPeriod })
+	maps.DeleteFunc(p.known, func(_ string, k knownLogs) bool { return now.Sub(k.requested) > fleet.DeathReportPeriod })
 
 	for _, name := range watched {
 		if k := p.known[name]; now.Sub(k.requested) >= refreshLogsEvery {
@@ -111,7 +112,7 @@ func (p *peerLogs) store(responses []nodeResponse[Unread]) {
 }
 
 // listUnread returns the logs of the nodes that have died.
-func (p *peerLogs) listUnread(deaths []Event) (list []Unread) {
+func (p *peerLogs) listUnread(deaths []fleet.Event) (list []Unread) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 

@@ -1,7 +1,8 @@
 package report
 
 import (
-	"fmt"
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -52,7 +54,7 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 }
 
 // problemsOf returns the problems that a node reports after its cache has expired.
-func (tc *testCluster) problemsOf(node string) []Problem {
+func (tc *testCluster) problemsOf(node string) []fleet.Problem {
 	time.Sleep(cacheTTL + time.Millisecond)
 	list := tc.nodes[node].Fleet(tc.t.Context()).Problems
 	for i := range list {
@@ -70,7 +72,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		stop := w.run()
 		defer stop()
 		began := time.Now()
-		check := func(want ...Problem) {
+		check := func(want ...fleet.Problem) {
 			t.Helper()
 			for _, h := range w.nodes {
 				if h.stopped.Load() {
@@ -83,9 +85,9 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		}
 		check()
 		for _, h := range w.nodes {
-			h.cfg.Scrapes = func(_ string, key owner.Key) []status.Scrape {
-				return []status.Scrape{{At: began.Add(-interval)}, {At: began, Err: "connection refused"}}
-			}
+			h.mu.Lock()
+			h.pastScrapes = []status.Scrape{{At: began.Add(-interval)}, {At: began, Err: "connection refused"}}
+			h.mu.Unlock()
 		}
 		for range 10 {
 			for _, h := range w.nodes {
@@ -94,27 +96,27 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 			time.Sleep(interval)
 		}
 		const text = "11 of 59 targets down in job j: connection refused"
-		down := Problem{
-			Text: text, About: AboutTargets, Severity: SeverityWarning, Cause: text,
-			Since: began.UTC(), Nodes: NewNodeSet("a", "b", "c"), Runbook: runbookTargetsDown,
+		down := fleet.Problem{
+			Text: text, About: fleet.AboutTargets, Severity: fleet.SeverityWarning, Cause: text,
+			Since: began.UTC(), Nodes: fleet.NewNodeSet("a", "b", "c"), Runbook: "runbooks#targets-are-down",
 			Code: condition.TargetsDown, Count: 11, Job: "j", Reason: "connection refused",
 		}
 		check(down)
 
 		died := time.Now()
 		w.nodes["b"].stopped.Store(true)
-		w.changeMember("b", func(p *Peer) {
+		w.changeMember("b", func(p *fleet.Peer) {
 			p.Down = true
 			p.Gone = true
 			p.DownAt = died
 		}, func(m *owner.Member) { m.Until = died })
-		missing := Problem{
-			Text: "node b died at " + humanize.TimeInUTC(died) + " and has not come back", About: AboutCluster,
-			Severity: SeverityWarning, Cause: "the node died and has not come back",
-			Since: died.UTC(), Nodes: NewNodeSet("b"), Runbook: runbookDeadNode,
+		missing := fleet.Problem{
+			Text: "node b died at " + humanize.TimeInUTC(died) + " and has not come back", About: fleet.AboutCluster,
+			Severity: fleet.SeverityWarning, Cause: "the node died and has not come back",
+			Since: died.UTC(), Nodes: fleet.NewNodeSet("b"), Runbook: "runbooks#a-node-has-died",
 			Code: condition.NodeGone, Endpoint: "b",
 		}
-		down.Nodes = NewNodeSet("a", "c")
+		down.Nodes = fleet.NewNodeSet("a", "c")
 		check(missing, down)
 		w.nodes["a"].scrape(11)
 		w.nodes["c"].scrape(11)
@@ -136,56 +138,6 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		check()
 	})
-}
-
-func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
-	at := time.Now()
-	died := Event{At: at.Add(-time.Minute), Date: at.Add(-time.Minute), Seen: "a", Node: "b", Kind: eventDied}
-	back := Event{At: at, Date: at, Seen: "a", Node: "b", Kind: eventReturned}
-	f := func(want int, nodes ...Node) {
-		t.Helper()
-		if got := listProblems(&Fleet{At: at, Nodes: nodes}); len(got) != want {
-			t.Errorf("%+v; want %d", got, want)
-		}
-	}
-	f(1, Node{Name: "a", Events: []Event{died}})
-	f(0, Node{Name: "a", Events: []Event{died, back}})
-	f(0, Node{Name: "a", Events: []Event{died}}, Node{Name: "b"})
-	f(1, Node{Name: "a", Events: []Event{died, back}}, Node{Name: "c", Events: []Event{died}}, Node{Name: "d", Events: []Event{
-		{At: at.Add(time.Second), Date: at.Add(time.Second), Seen: "d", Node: "b", Kind: eventDied}}})
-}
-
-// A death is dated before the last proof of life, and so may precede the node's latest event.
-func TestDeathJustAfterAnotherEventIsAProblem(t *testing.T) {
-	f := func(want int, observations ...[]Peer) {
-		t.Helper()
-		fleet := Fleet{At: at(60)}
-		for i, steps := range observations {
-			name := fmt.Sprint("observer", i)
-			fleet.Nodes = append(fleet.Nodes, Node{Name: name, Events: replayPeer(name, steps)})
-		}
-		if got := listProblems(&fleet); len(got) != want {
-			t.Errorf("%+v; want %d", got, want)
-		}
-	}
-	kill := func(p Peer, second int) Peer {
-		p.Down, p.DownAt = true, at(second)
-		return p
-	}
-	joins := Peer{From: at(2)}
-	serves := Peer{From: at(-9)}
-	aside := Peer{Aside: "it flaps", AsideAt: at(2)}
-	f(1, []Peer{joins, joins, joins, kill(joins, 1)})
-	f(1, []Peer{joins, joins, joins, kill(joins, 2)})
-	f(1, []Peer{serves, aside, aside, kill(aside, 1)})
-	f(1, []Peer{serves, kill(serves, 0), serves, serves, kill(serves, 1)})
-	// The observers have different proofs of life, or learn of the death at different times.
-	f(1, []Peer{joins, joins, joins, kill(joins, 1)}, []Peer{joins, joins, joins, kill(joins, 3)})
-	f(1, []Peer{joins, kill(joins, 1)}, []Peer{joins, joins, joins, kill(joins, 1)})
-	// Each observer sees one of two deaths.
-	first := []Peer{serves, kill(serves, 0), serves}
-	f(1, first, []Peer{serves, serves, serves, serves, kill(serves, 3)})
-	f(0, first, []Peer{serves, serves, serves, serves, kill(serves, 3), serves})
 }
 
 // A query 15 seconds after the failure reports it, regardless of when the previous query filled the
@@ -214,7 +166,7 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 			}
 			set()
 			got := a.Problems(t.Context())
-			if len(got) != 1 || got[0].About != AboutDelivery || !strings.Contains(got[0].Text, want) {
+			if len(got) != 1 || got[0].About != fleet.AboutDelivery || !strings.Contains(got[0].Text, want) {
 				t.Errorf("problems: %+v; want %+v", got, want)
 			}
 		})
@@ -252,9 +204,10 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 				}
 				return list
 			}
+			a.applyConfig()
 			stop := w.run()
 			defer stop()
-			time.Sleep(sampleInterval - 10*time.Second)
+			time.Sleep(50 * time.Second) // skipped scrapes are sampled every minute
 			a.mu.Lock()
 			a.node.Load.SlotsMissed = skipped
 			a.mu.Unlock()
@@ -263,7 +216,7 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 				a.scrape(0)
 			}
 			events := a.Events(t.Context())
-			if last := events[len(events)-1]; last.Kind != eventSkipped || !strings.HasSuffix(last.Text, "of http://10.0.0.0:9100/metrics") {
+			if last := events[len(events)-1]; last.Kind != fleet.EventSkipped || !strings.HasSuffix(last.Text, "of http://10.0.0.0:9100/metrics") {
 				t.Errorf("the last event is %+v", last)
 			}
 			got := w.problemsOf("a")
@@ -317,29 +270,6 @@ func TestInProcessExporterPlacementIsExplained(t *testing.T) {
 	f(status.Target{}, "not clustered: every node scrapes it")
 }
 
-func TestAbsenceOfAStarvedNodeIsAShortageUntilItLasts(t *testing.T) {
-	at := time.Now()
-	died := func(age time.Duration) []Event {
-		return []Event{{At: at.Add(-age), Date: at.Add(-age), Seen: "a", Node: "b", Kind: eventDied}}
-	}
-	f := func(want condition.Code, a Node, silent ...Silent) {
-		t.Helper()
-		a.Name = "a"
-		got := listProblems(&Fleet{At: at, Nodes: []Node{a}, Silent: silent})
-		if len(got) != 1 || got[0].Code != want || got[0].Nodes != NewNodeSet("b") {
-			t.Errorf("%+v; want only %s", got, want)
-		}
-	}
-
-	b := []string{"b"}
-	f(condition.CPUShortage, Node{Starved: b}, Silent{Name: "b"})
-	f(condition.CPUShortage, Node{Starved: b}, Silent{Name: "b", Aside: "it was paused"})
-	f(condition.CPUShortage, Node{Starved: b, Events: died(10 * time.Second)}, Silent{Name: "b", Aside: "it was paused"})
-	f(condition.NodeGone, Node{Starved: b, Events: died(time.Minute)})
-	f(condition.NodeGone, Node{Events: died(10 * time.Second)})
-	f(condition.NodeSilent, Node{}, Silent{Name: "b"})
-}
-
 // Each check waits for a node that has stopped responding, so that is when the node is found dead.
 func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -350,7 +280,7 @@ func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 
 		time.Sleep(requestTimeout / 4)
 		now := time.Now()
-		markDead := func(p *Peer) {
+		markDead := func(p *fleet.Peer) {
 			p.Down = true
 			p.Gone = true
 			p.DownAt = now
@@ -358,9 +288,189 @@ func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 		w.changeMember("c", markDead, func(m *owner.Member) { m.Until = now })
 		synctest.Wait()
 
-		isDeath := func(p Problem) bool { return p.Code == condition.NodeGone }
+		isDeath := func(p fleet.Problem) bool { return p.Code == condition.NodeGone }
 		if got := w.nodes["a"].Fleet(t.Context()).Problems; !slices.ContainsFunc(got, isDeath) {
 			t.Errorf("the problems are %+v", got)
+		}
+	})
+}
+
+func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		stop := w.run()
+		defer stop()
+		report := func(node string) {
+			for _, h := range w.nodes {
+				h.mu.Lock()
+				h.node.Queues = []status.Endpoint{{
+					Component: "loki.write.x", URL: "http://r/push", Unit: status.Lines,
+					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-time.Minute)}},
+				}}
+				h.mu.Unlock()
+			}
+		}
+		report("dead")
+		for name := range w.nodes {
+			got := w.problemsOf(name)
+			if len(got) != 1 || got[0].About != fleet.AboutDelivery || !got[0].IsOfLogs() ||
+				!strings.HasPrefix(got[0].Text, "node dead last reported a backlog of 1,200 lines for http://r/push (loki.write.x) at ") {
+				t.Errorf("%s reports %+v", name, got)
+			}
+		}
+		report("b")
+		if got := w.problemsOf("a"); len(got) > 0 {
+			t.Errorf("b responds, and the problems are %+v", got)
+		}
+	})
+}
+
+// The component's health claims that no data is delivered, which is false for a relaying node.
+func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "c")
+		stop := w.run()
+		defer stop()
+		for name, e := range map[string]status.Endpoint{
+			"a": {WaitsFor: "d", Lag: time.Minute}, "b": {WaitsFor: "d", Lag: time.Hour}, "c": {Via: "a"},
+		} {
+			e.Component = "w"
+			e.URL = "U"
+			e.FailingSince = time.Now().Add(-time.Minute)
+			h := w.nodes[name]
+			h.mu.Lock()
+			h.node.Queues = []status.Endpoint{e}
+			h.node.Conditions = []condition.Condition{{Code: condition.WriterBlocked, Component: "w", Detail: "the receiver has accepted no samples"}}
+			h.mu.Unlock()
+		}
+		since := time.Now().Add(-time.Minute).UTC()
+		want := []fleet.Problem{{
+			Text: "a and b: w waits for node d, whose older samples must reach U first", About: fleet.AboutDelivery, Component: "w",
+			Severity: fleet.SeverityDelayed, Cause: "older samples of node d must arrive first",
+			Code: condition.QueueWaiting, Endpoint: "U",
+			Since: since, Nodes: fleet.NewNodeSet("a", "b"), Runbook: "runbooks#divvybackloggrowing",
+		}, {
+			Text: "c: w delivers to U through node a, and cannot reach the receiver directly", About: fleet.AboutDelivery, Component: "w",
+			Severity: fleet.SeverityWarning, Cause: "the receiver is reachable only through node a",
+			Code: condition.QueueRelayed, Endpoint: "U",
+			Since: since, Nodes: fleet.NewNodeSet("c"), Runbook: "runbooks#divvybackloggrowing",
+		}}
+		if got := w.problemsOf("b"); !slices.Equal(got, want) {
+			t.Errorf("got %+v; want %+v", got, want)
+		}
+	})
+}
+
+func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		a := w.nodes["a"]
+		a.node.Started = time.Now()
+		defer w.run()()
+
+		f := func(r *Reporter, want bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if got := r.Node().FollowsChange; got != want {
+				t.Errorf("got %t; want %t", got, want)
+			}
+		}
+		configure := func(n *testNode) {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.config = "next"
+		}
+
+		cfg := a.cfg
+		cfg.Registry = nil
+		cfg.History, _ = a.EncodeHistory()
+		f(a.Reporter, false)
+		f(New(cfg), false)
+
+		configure(a)
+		f(New(cfg), true)
+		configure(w.nodes["b"])
+		f(a.Reporter, true)
+
+		time.Sleep(maxRollout)
+		f(a.Reporter, false)
+	})
+}
+
+func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "c", "d", "e")
+		w.setTargets(func(string) []string { return newAddresses(30) })
+		defer w.run()()
+
+		for _, name := range w.names[:4] {
+			n := w.nodes[name]
+			n.mu.Lock()
+			n.config = "next"
+			n.mu.Unlock()
+			n.setTargets(newAddresses(40)...)
+
+			for range 45 {
+				time.Sleep(cacheTTL)
+				if f := w.nodes["e"].Fleet(t.Context()); len(f.Problems) > 0 || len(f.Drift) > 0 {
+					t.Fatalf("after %s: %q with the drift %+v", name, f.Verdict, f.Drift)
+				}
+			}
+		}
+
+		time.Sleep(driftGracePeriod / 2)
+		isDrift := func(p fleet.Problem) bool {
+			return p.Severity == fleet.SeverityWarning && p.Nodes == fleet.NewNodeSet("e") && strings.HasPrefix(p.Cause, "the configuration differs")
+		}
+		if got := w.problemsOf("a"); !slices.ContainsFunc(got, isDrift) {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+func TestLeaveAfterAnOutageIsNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		w.setTargets(func(string) []string { return newAddresses(20) })
+		defer w.run()()
+
+		scrape := func(down int) {
+			time.Sleep(time.Second)
+			w.nodes["a"].scrape(down)
+			w.nodes["b"].scrape(down)
+		}
+		for range 2*outagePollInterval/time.Second + 1 {
+			scrape(20)
+		}
+		scrape(0)
+		time.Sleep(2 * cacheTTL)
+
+		until := time.Now().Add(5 * time.Second)
+		w.changeMember("b", func(p *fleet.Peer) { p.Until = until }, func(m *owner.Member) { m.Until = until })
+		for time.Now().Before(until) {
+			if got := w.nodes["a"].Node().Load.Failing; got > 0 {
+				t.Fatalf("%d targets fail %s before the leave", got, time.Until(until))
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		w.nodes["b"].stopped.Store(true)
+		if got := w.problemsOf("a"); len(got) > 0 {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+func TestHealthyFleetHasEmptyListsInJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		defer w.run()()
+
+		text, _ := json.Marshal(w.nodes["a"].Fleet(t.Context()))
+		for _, null := range regexp.MustCompile(`"(\w+)":null`).FindAllStringSubmatch(string(text), -1) {
+			if null[1] != "files" && null[1] != "components" { // maps that Config.Describe provides
+				t.Errorf("%s is null", null[1])
+			}
 		}
 	})
 }

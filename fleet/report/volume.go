@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -14,8 +15,8 @@ import (
 // Volume is the response of /api/v0/fleet/volume.
 type Volume struct {
 	volume.Report
-	Nodes  int      `json:"nodes"` // number of nodes that responded
-	Silent []Silent `json:"silent"`
+	Nodes  int            `json:"nodes"` // number of nodes that responded
+	Silent []fleet.Silent `json:"silent"`
 
 	Proposals *Proposals `json:"proposals,omitempty"` // only on request
 }
@@ -44,7 +45,7 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	return Volume{
 		Report:    b.Build(),
 		Nodes:     len(polled.responses),
-		Silent:    nonNil(polled.silent),
+		Silent:    fleet.NonNil(polled.silent),
 		Proposals: proposals,
 	}, nil
 }
@@ -95,8 +96,8 @@ const (
 )
 
 // SampleSeries returns samples of the series that all nodes send.
-func (r *Reporter) SampleSeries(ctx context.Context) ([]volume.Sample, []Silent) {
-	limit := maxFleetSample / (1 + len(r.poller.listLivePeers()))
+func (r *Reporter) SampleSeries(ctx context.Context) ([]volume.Sample, []fleet.Silent) {
+	limit := maxFleetSample / (1 + len(r.cfg.ListLivePeers()))
 	req := request{Want: wantSeries, Limit: limit}
 	polled := pollAll(ctx, r.poller, req, func() []volume.Sample { return r.volume.sampleSeries(limit) })
 	return slices.Concat(polled.values()...), polled.silent

@@ -22,13 +22,14 @@ func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 			for i := range 20 {
 				table.Resolve([]labels.Labels{labels.FromStrings("__name__", "a_total", "pod", name, "code", fmt.Sprint(i))}, nil)
 			}
-			node.volume.cfg.Snapshots = func(string) iter.Seq2[string, volume.Snapshot] {
+			node.cfg.Snapshots = func(string) iter.Seq2[string, volume.Snapshot] {
 				return func(yield func(string, volume.Snapshot) bool) { yield("out", table.TakeSnapshot()) }
 			}
+			node.applyConfig()
 		}
 
 		a := w.nodes["a"]
-		a.poller.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
+		a.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
 			var req request
 			_ = json.Unmarshal(body, &req)
 			if peer == "failing" && req.Want != wantVolume {
@@ -36,6 +37,7 @@ func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 			}
 			return a.send(ctx, peer, body)
 		}
+		a.applyConfig()
 
 		got, err := a.Volume(t.Context(), volume.Query{Selector: "a_total", Propose: true})
 		if err != nil {

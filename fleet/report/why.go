@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
 )
 
@@ -24,7 +25,7 @@ func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, er
 		return explain.Report{}, err
 	}
 
-	q.Limit = max(maxExamined/(len(r.poller.listLivePeers())+1), 1)
+	q.Limit = max(maxExamined/(len(r.cfg.ListLivePeers())+1), 1)
 	req := request{Want: wantWhy, Why: q, timeout: whyTimeout}
 	polled := pollAll(ctx, r.poller, req, func() explain.Report { return r.followHere(ctx, q) })
 
@@ -42,7 +43,7 @@ func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, er
 }
 
 // addAwaitedError ends a trail with the error of another node. A node that waits sends nothing, and so has none.
-func addAwaitedError(t explain.Trail, nodes []Node) explain.Trail {
+func addAwaitedError(t explain.Trail, nodes []fleet.Node) explain.Trail {
 	step := t.Steps[len(t.Steps)-1]
 	for i := range nodes {
 		for _, e := range nodes[i].Queues {

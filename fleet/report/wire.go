@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/tap"
@@ -115,7 +116,7 @@ const (
 // servedTargets lists the targets that a node owns or has scraped recently, with the digests of all
 // its targets.
 type servedTargets struct {
-	Digests []Digest       `json:"digests"`
+	Digests []fleet.Digest `json:"digests"`
 	Targets []servedTarget `json:"targets"`
 }
 

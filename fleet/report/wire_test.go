@@ -49,7 +49,7 @@ func FuzzServed(f *testing.F) {
 		a := w.nodes["a"]
 		reports := []nodeTargets{{node: "b", servedTargets: s, lists: make([][]status.Target, len(s.Digests))}, {node: "a", servedTargets: a.local.listServed()}}
 		reports[1].lists = [][]status.Target{a.local.loadInventory().sets[0].targets}
-		tab := targetTable{at: time.Now(), view: a.view.Load(), rows: buildRows(reports), history: newOwnerHistory(a.timeline)}
+		tab := targetTable{at: time.Now(), view: a.view.Load(), rows: buildRows(reports), history: newOwnerHistory(a.observer)}
 		if p := tab.selectPage(matcher{}); p.Total != 3 {
 			t.Errorf("%d targets", p.Total)
 		}

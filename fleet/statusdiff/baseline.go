@@ -16,11 +16,11 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Parse decodes the output of divvy fleet status --json, of any version.
-func Parse(data []byte) (*report.Fleet, error) {
+func Parse(data []byte) (*fleet.Status, error) {
 	// Windows PowerShell redirects output as UTF-16.
 	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
 	if err != nil {
@@ -30,7 +30,7 @@ func Parse(data []byte) (*report.Fleet, error) {
 		return nil, errors.New("it is empty")
 	}
 
-	var f report.Fleet
+	var f fleet.Status
 	err = json.Unmarshal(data, &f)
 	if !json.Valid(data) {
 		return nil, fmt.Errorf("it is not JSON: %w", err)
@@ -43,14 +43,14 @@ func Parse(data []byte) (*report.Fleet, error) {
 
 // A Result divides the problems and notes of a fleet.
 type Result struct {
-	New   []report.Problem // or worse than before
-	Known []report.Problem
+	New   []fleet.Problem // or worse than before
+	Known []fleet.Problem
 
 	Pending []string // components whose rates cannot be judged yet
 }
 
 // Compare judges the status after a change. removed has the jobs and components that it should remove.
-func Compare(before, after *report.Fleet, removed ...string) (r Result) {
+func Compare(before, after *fleet.Status, removed ...string) (r Result) {
 	if len(after.Nodes) == 0 { // the request has failed
 		return r
 	}
@@ -68,21 +68,21 @@ func Compare(before, after *report.Fleet, removed ...string) (r Result) {
 	ofVolume, pending := c.listVolumeProblems()
 	r.Pending = append(pending, listSettling(after)...)
 	for _, p := range ofVolume {
-		isExplained := slices.ContainsFunc(r.New, func(other report.Problem) bool {
+		isExplained := slices.ContainsFunc(r.New, func(other fleet.Problem) bool {
 			return other.Component == p.Component && IsAtLeast(other.Severity, p.Severity)
 		})
 		if isExplained {
 			continue
 		}
 
-		isSame := func(other report.Problem) bool { return other.Component == p.Component && other.Code == p.Code }
+		isSame := func(other fleet.Problem) bool { return other.Component == p.Component && other.Code == p.Code }
 		r.New = append(slices.DeleteFunc(r.New, isSame), p)
 	}
 
 	lost, unscraped := c.listLostJobs()
 	r.Pending = append(r.Pending, unscraped...)
 	for _, p := range lost {
-		isDown := func(other report.Problem) bool {
+		isDown := func(other fleet.Problem) bool {
 			isSameJob := other.Job == p.Job || (p.App != "" && other.App == p.App)
 			return other.Code == condition.TargetsDown && isSameJob
 		}
@@ -91,23 +91,23 @@ func Compare(before, after *report.Fleet, removed ...string) (r Result) {
 		}
 	}
 
-	slices.SortStableFunc(r.New, func(a, b report.Problem) int { return rank(b.Severity) - rank(a.Severity) })
+	slices.SortStableFunc(r.New, func(a, b fleet.Problem) int { return rank(b.Severity) - rank(a.Severity) })
 	return r
 }
 
 // severities is in ascending order.
-var severities = []report.Severity{report.SeverityNote, report.SeverityWarning, report.SeverityDelayed, report.SeverityLost}
+var severities = []fleet.Severity{fleet.SeverityNote, fleet.SeverityWarning, fleet.SeverityDelayed, fleet.SeverityLost}
 
 // ParseSeverity returns the severity with the given name.
-func ParseSeverity(name string) (report.Severity, error) {
-	if s := report.Severity(name); slices.Contains(severities, s) {
+func ParseSeverity(name string) (fleet.Severity, error) {
+	if s := fleet.Severity(name); slices.Contains(severities, s) {
 		return s, nil
 	}
 	return "", errors.New("use note, warning, delayed or lost")
 }
 
 // rank orders severities. A problem of an older build has none, and may be a loss.
-func rank(s report.Severity) int {
+func rank(s fleet.Severity) int {
 	if i := slices.Index(severities, s); i >= 0 {
 		return i
 	}
@@ -115,4 +115,4 @@ func rank(s report.Severity) int {
 }
 
 // IsAtLeast reports whether s is as severe as lowest, or worse.
-func IsAtLeast(s, lowest report.Severity) bool { return rank(s) >= rank(lowest) }
+func IsAtLeast(s, lowest fleet.Severity) bool { return rank(s) >= rank(lowest) }

@@ -7,20 +7,19 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/flows"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // A comparison has the statuses before and after a change.
 type comparison struct {
-	before, after *report.Fleet
+	before, after *fleet.Status
 	removed       []string // see Compare
 
 	names map[string]string // see findName
-	rates flows.Table       // by name
+	rates fleet.FlowTable   // by name
 }
 
-func newComparison(before, after *report.Fleet) *comparison {
+func newComparison(before, after *fleet.Status) *comparison {
 	c := &comparison{before: before, after: after, names: matchRenamed(before, after)}
 	c.rates = c.sumRates()
 	return c
@@ -31,7 +30,7 @@ func (c *comparison) findName(id string) string { return cmp.Or(c.names[id], id)
 
 // matchRenamed assumes that the new components of a type replace the removed ones of that type. It maps
 // all their IDs to one name, which lists the new IDs.
-func matchRenamed(before, after *report.Fleet) map[string]string {
+func matchRenamed(before, after *fleet.Status) map[string]string {
 	oldIDs := listComponents(before)
 	newIDs := listComponents(after)
 	added := groupMissing(newIDs, oldIDs)
@@ -49,7 +48,7 @@ func matchRenamed(before, after *report.Fleet) map[string]string {
 }
 
 // listComponents returns the IDs of the components of all nodes.
-func listComponents(f *report.Fleet) map[string]bool {
+func listComponents(f *fleet.Status) map[string]bool {
 	ids := map[string]bool{}
 	for i := range f.Nodes {
 		for id := range f.Nodes[i].Config.Components {

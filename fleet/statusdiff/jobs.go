@@ -9,8 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/flows"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // maxFirstScrape is how long after a change the gate waits for the first scrape of a job, as for rates.
@@ -18,24 +17,24 @@ const maxFirstScrape = 135 * time.Second
 
 // sumJobs adds up the jobs of all nodes, except those whose removal is intended. A key has either a name, an
 // application, or a component that reads files.
-func (c *comparison) sumJobs(f *report.Fleet) map[report.Job]report.Counts {
-	sums := map[report.Job]report.Counts{}
-	add := func(key report.Job, n report.Counts) {
+func (c *comparison) sumJobs(f *fleet.Status) map[fleet.Job]fleet.Counts {
+	sums := map[fleet.Job]fleet.Counts{}
+	add := func(key fleet.Job, n fleet.Counts) {
 		sum := sums[key]
-		sums[key] = report.Counts{Up: sum.Up + n.Up, Down: sum.Down + n.Down, Unknown: sum.Unknown + n.Unknown}
+		sums[key] = fleet.Counts{Up: sum.Up + n.Up, Down: sum.Down + n.Down, Unknown: sum.Unknown + n.Unknown}
 	}
 
 	for _, j := range slices.DeleteFunc(f.ListJobs(), c.isRemovedJob) {
 		j.Up -= j.Emptied
 
 		if j.Name != "" && !j.IsOfPod && !isInForeach(j.Name) {
-			add(report.Job{Name: c.findName(j.Name), IsLog: j.IsLog}, j.Counts) // by default, a job is named after its component
+			add(fleet.Job{Name: c.findName(j.Name), IsLog: j.IsLog}, j.Counts) // by default, a job is named after its component
 		}
 		if j.App != "" {
-			add(report.Job{App: j.App}, j.Counts)
+			add(fleet.Job{App: j.App}, j.Counts)
 		}
 		if j.IsLog && !isInForeach(j.Component) {
-			add(report.Job{Component: c.findName(j.Component), IsLog: true}, j.Counts)
+			add(fleet.Job{Component: c.findName(j.Component), IsLog: true}, j.Counts)
 		}
 	}
 	return sums
@@ -45,13 +44,13 @@ func (c *comparison) isRemoved(name string) bool {
 	return name != "" && slices.Contains(c.removed, name)
 }
 
-func (c *comparison) isRemovedJob(j report.Job) bool {
+func (c *comparison) isRemovedJob(j fleet.Job) bool {
 	return slices.ContainsFunc([]string{j.Name, j.Component, j.App, path.Base(j.App)}, c.isRemoved)
 }
 
 // listLostJobs returns a problem for each job that has no healthy target or no file left, and the jobs
 // whose targets have not been scraped yet.
-func (c *comparison) listLostJobs() (list []report.Problem, pending []string) {
+func (c *comparison) listLostJobs() (list []fleet.Problem, pending []string) {
 	if c.after.ListJobs() == nil {
 		return nil, nil
 	}
@@ -65,17 +64,17 @@ func (c *comparison) listLostJobs() (list []report.Problem, pending []string) {
 		case !hasWorked || now.Up > 0:
 		case now.Unknown == 0:
 			isEmptied := exists && now.Down == 0
-			list = append(list, report.NewLostJobProblem(key, describeLoss(key, old.Up+old.Unknown, isEmptied)))
+			list = append(list, fleet.NewLostJobProblem(key, describeLoss(key, old.Up+old.Unknown, isEmptied)))
 		case !key.IsLog && c.measureAge() < maxFirstScrape:
 			pending = append(pending, cmp.Or(key.Name, key.App))
 		}
 	}
 
-	slices.SortFunc(list, func(a, b report.Problem) int { return cmp.Compare(a.Text, b.Text) })
+	slices.SortFunc(list, func(a, b fleet.Problem) int { return cmp.Compare(a.Text, b.Text) })
 	return list, pending
 }
 
-func describeLoss(key report.Job, before int, isEmptied bool) string {
+func describeLoss(key fleet.Job, before int, isEmptied bool) string {
 	subject := cmp.Or(key.App, "it")
 	if key.Name != "" {
 		subject = "job " + key.Name
@@ -97,7 +96,7 @@ const removalFactor = 2.5
 
 // isExplainedByRemoval reports whether the jobs and components that were removed on purpose account for a
 // fall in volume.
-func (c *comparison) isExplainedByRemoval(change flows.Change) bool {
+func (c *comparison) isExplainedByRemoval(change fleet.FlowChange) bool {
 	removed := 0.0
 	for _, f := range listFlows(c.before) {
 		if c.isRemoved(f.Component) && f.Unit == change.Unit {
@@ -135,8 +134,8 @@ func (c *comparison) sumOutput(id string) (rate float64) {
 var stopCodes = []condition.Code{condition.Code(accounting.IsSilent), condition.Code(accounting.DropsAll), condition.VolumeCollapsed}
 
 // isIntendedStop reports whether p only says that removed jobs or components have no more data.
-func (c *comparison) isIntendedStop(p report.Problem) bool {
-	hadRemovedJob := func(j report.Job) bool { return j.Component == p.Component && c.isRemovedJob(j) }
+func (c *comparison) isIntendedStop(p fleet.Problem) bool {
+	hadRemovedJob := func(j fleet.Job) bool { return j.Component == p.Component && c.isRemovedJob(j) }
 	isAffected := c.isRemoved(p.Component) || slices.ContainsFunc(c.before.ListJobs(), hadRemovedJob)
 	return isAffected && slices.Contains(stopCodes, p.Code)
 }

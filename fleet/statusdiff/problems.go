@@ -7,7 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const (
@@ -34,15 +34,15 @@ var itemFaults = []condition.Code{
 }
 
 // isKnown reports whether the baseline has the problem, and it has not become worse.
-func (c *comparison) isKnown(p report.Problem) bool {
-	if p.About == report.AboutTargets {
-		isUnchanged := func(old report.Problem) bool { return p.Job != "" && c.isSame(old, p) && p.Count <= old.Count }
+func (c *comparison) isKnown(p fleet.Problem) bool {
+	if p.About == fleet.AboutTargets {
+		isUnchanged := func(old fleet.Problem) bool { return p.Job != "" && c.isSame(old, p) && p.Count <= old.Count }
 		return slices.ContainsFunc(c.before.Problems, isUnchanged) || !c.hasMoreDown(p)
 	}
 
 	former := slices.Concat(c.before.Problems, c.before.NoteDetails)
 	sum := sumEndpoints(p, c.after.Problems)
-	return slices.ContainsFunc(former, func(old report.Problem) bool {
+	return slices.ContainsFunc(former, func(old fleet.Problem) bool {
 		if old.Endpoint == p.Endpoint && c.covers(old, p) {
 			return true
 		}
@@ -50,14 +50,14 @@ func (c *comparison) isKnown(p report.Problem) bool {
 	})
 }
 
-func (c *comparison) covers(old, p report.Problem) bool {
+func (c *comparison) covers(old, p fleet.Problem) bool {
 	return c.isSame(old, p) && !c.isWorse(old, p)
 }
 
 // sumEndpoints returns p as the problem of all files or objects of its component that have its fault. Their
 // names change with the pods.
-func sumEndpoints(p report.Problem, all []report.Problem) report.Problem {
-	if p.About != report.AboutComponent || p.Endpoint == "" || p.Count == 0 {
+func sumEndpoints(p fleet.Problem, all []fleet.Problem) fleet.Problem {
+	if p.About != fleet.AboutComponent || p.Endpoint == "" || p.Count == 0 {
 		return p
 	}
 
@@ -66,7 +66,7 @@ func sumEndpoints(p report.Problem, all []report.Problem) report.Problem {
 		isAlike := other.Code == p.Code && other.Component == p.Component && other.Reason == p.Reason
 		if isAlike && other.Endpoint != p.Endpoint {
 			sum.Count += other.Count
-			sum.Nodes = report.NewNodeSet(append(sum.Nodes.Names(), other.Nodes.Names()...)...)
+			sum.Nodes = fleet.NewNodeSet(append(sum.Nodes.Names(), other.Nodes.Names()...)...)
 		}
 	}
 
@@ -77,8 +77,8 @@ func sumEndpoints(p report.Problem, all []report.Problem) report.Problem {
 }
 
 // addFormerCount returns a problem that has become worse with its count in the baseline.
-func (c *comparison) addFormerCount(p report.Problem) report.Problem {
-	i := slices.IndexFunc(c.before.Problems, func(old report.Problem) bool { return c.isSame(old, p) && old.Count > 0 })
+func (c *comparison) addFormerCount(p fleet.Problem) fleet.Problem {
+	i := slices.IndexFunc(c.before.Problems, func(old fleet.Problem) bool { return c.isSame(old, p) && old.Count > 0 })
 	if i < 0 {
 		return p
 	}
@@ -91,7 +91,7 @@ func (c *comparison) addFormerCount(p report.Problem) report.Problem {
 
 // hasNewReason reports whether p has another reason than old. A receiver names one error of a request, and
 // is not sent invalid series for minutes, so the earlier rejections of its endpoint count too.
-func (c *comparison) hasNewReason(old, p report.Problem) bool {
+func (c *comparison) hasNewReason(old, p fleet.Problem) bool {
 	isSame := func(r condition.Cause) bool { return r.Reason == p.Reason }
 	for i := range c.before.Nodes {
 		for _, q := range c.before.Nodes[i].Queues {
@@ -104,7 +104,7 @@ func (c *comparison) hasNewReason(old, p report.Problem) bool {
 }
 
 // isSame reports whether two problems have the same cause.
-func (c *comparison) isSame(old, p report.Problem) bool {
+func (c *comparison) isSame(old, p fleet.Problem) bool {
 	switch {
 	case isAbsence(old) && isAbsence(p):
 		return old.Endpoint == p.Endpoint
@@ -126,18 +126,18 @@ func (c *comparison) isSame(old, p report.Problem) bool {
 	return old.Code == p.Code && isSameEndpoint && !hasNewStatus && !c.hasNewReason(old, p)
 }
 
-func isAbsence(p report.Problem) bool {
+func isAbsence(p fleet.Problem) bool {
 	return p.Code == condition.NodeGone || p.Code == condition.NodeSilent
 }
 
 // isWorse reports whether a problem has a higher severity or a greater extent than before.
-func (c *comparison) isWorse(old, p report.Problem) bool {
+func (c *comparison) isWorse(old, p fleet.Problem) bool {
 	switch {
 	case isAbsence(p) && old.Nodes == p.Nodes: // its backlog comes to count as lost without any change
 		return false
 	case !IsAtLeast(old.Severity, p.Severity):
 		return true
-	case (p.Severity == report.SeverityLost || p.Code == codeFails) && c.losesMore(p.Component):
+	case (p.Severity == fleet.SeverityLost || p.Code == codeFails) && c.losesMore(p.Component):
 		return true
 	case old.Count > 0 && p.Count > old.Count+old.Count/slackDivisor:
 		return true
@@ -163,7 +163,7 @@ func (c *comparison) losesMore(id string) bool {
 }
 
 // hasMoreDown reports whether more targets are down than before in the job of p, or in any job if p has none.
-func (c *comparison) hasMoreDown(p report.Problem) bool {
+func (c *comparison) hasMoreDown(p fleet.Problem) bool {
 	isMore := func(count, before int) bool { return count > before+before/slackDivisor }
 	oldTotal, oldJobs := c.countDown(c.before)
 	total, jobs := c.countDown(c.after)
@@ -180,7 +180,7 @@ func (c *comparison) hasMoreDown(p report.Problem) bool {
 }
 
 // countDown counts the targets that are down. Those whose job is not reported have the job "".
-func (c *comparison) countDown(f *report.Fleet) (total int, byJob map[string]int) {
+func (c *comparison) countDown(f *fleet.Status) (total int, byJob map[string]int) {
 	byJob = map[string]int{}
 	for i := range f.Nodes {
 		n := &f.Nodes[i]

@@ -8,22 +8,21 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/flows"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // HasRates reports whether all nodes report the rates of their components. Builds up to 0.4.0 do not.
-func HasRates(f *report.Fleet) bool {
-	return !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return n.Flows == nil })
+func HasRates(f *fleet.Status) bool {
+	return !slices.ContainsFunc(f.Nodes, func(n fleet.Node) bool { return n.Flows == nil })
 }
 
 // listSettling returns the components whose rates with the current configuration are not known yet.
-func listSettling(f *report.Fleet) []string {
+func listSettling(f *fleet.Status) []string {
 	return selectComponents(f, func(flow accounting.Flow) bool { return flow.IsSettling })
 }
 
 // ListUncompared returns the sources that have had items, but have no steady input in the baseline.
-func ListUncompared(before *report.Fleet) []string {
+func ListUncompared(before *fleet.Status) []string {
 	ids := selectComponents(before, func(f accounting.Flow) bool { return f.Role.IsSource() && (f.Unit != "" || f.IsSettling) })
 	steady := selectComponents(before, func(f accounting.Flow) bool { return findSteadyRate(f, f.In) > 0 && !isTooRecent(f) })
 	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(steady, id) })
@@ -32,7 +31,7 @@ func ListUncompared(before *report.Fleet) []string {
 // isTooRecent reports whether a flow has at most a lower bound of its rates.
 func isTooRecent(f accounting.Flow) bool { return f.IsSettling && f.In.Usual == 0 }
 
-func listFlows(f *report.Fleet) (list []accounting.Flow) {
+func listFlows(f *fleet.Status) (list []accounting.Flow) {
 	for i := range f.Nodes {
 		list = append(list, f.Nodes[i].Flows...)
 	}
@@ -40,7 +39,7 @@ func listFlows(f *report.Fleet) (list []accounting.Flow) {
 }
 
 // selectComponents returns the sorted IDs of the components that have a matching flow.
-func selectComponents(f *report.Fleet, matches func(accounting.Flow) bool) (ids []string) {
+func selectComponents(f *fleet.Status, matches func(accounting.Flow) bool) (ids []string) {
 	for _, flow := range listFlows(f) {
 		if matches(flow) {
 			ids = append(ids, flow.Component)
@@ -67,8 +66,8 @@ func findSteadyRate(f accounting.Flow, l accounting.Level) float64 {
 }
 
 // sumRates returns the rates of the fleet before and after the change, as far as both are known.
-func (c *comparison) sumRates() flows.Table {
-	t := flows.Table{}
+func (c *comparison) sumRates() fleet.FlowTable {
+	t := fleet.FlowTable{}
 	if !HasRates(c.before) || !HasRates(c.after) || len(listSettling(c.after)) > 0 {
 		return t
 	}
@@ -93,7 +92,7 @@ func (c *comparison) sumRates() flows.Table {
 
 // listVolumeProblems returns a problem for each component whose volume has changed, and the components
 // for which it is too early to say.
-func (c *comparison) listVolumeProblems() (list []report.Problem, pending []string) {
+func (c *comparison) listVolumeProblems() (list []fleet.Problem, pending []string) {
 	exists := map[string]bool{}
 	for id := range listComponents(c.after) {
 		exists[c.findName(id)] = true
@@ -101,11 +100,11 @@ func (c *comparison) listVolumeProblems() (list []report.Problem, pending []stri
 
 	for _, change := range slices.Concat(c.listLostTargets(), c.listFailingScrapes(), c.rates.ListChanges()) {
 		id := change.Component
-		isListed := slices.ContainsFunc(list, func(p report.Problem) bool { return p.Component == id })
+		isListed := slices.ContainsFunc(list, func(p fleet.Problem) bool { return p.Component == id })
 		switch {
 		case isListed, c.isExplainedByRemoval(change):
-		case !exists[id] && mayBeRemoved(change.Subject):
-		case change.After > change.Before && c.isUnderstated(change.Subject):
+		case !exists[id] && mayBeRemoved(change.FlowSubject):
+		case change.After > change.Before && c.isUnderstated(change.FlowSubject):
 		case exists[id] && c.mayBePausing(change):
 			pending = append(pending, id)
 		default:
@@ -116,36 +115,36 @@ func (c *comparison) listVolumeProblems() (list []report.Problem, pending []stri
 }
 
 // newVolumeProblem returns a warning, or a loss if a component still exists and passes nothing any more.
-func newVolumeProblem(change flows.Change, exists bool) report.Problem {
-	p := report.NewVolumeProblem(change)
-	p.Severity = report.SeverityWarning
+func newVolumeProblem(change fleet.FlowChange, exists bool) fleet.Problem {
+	p := fleet.NewVolumeProblem(change)
+	p.Severity = fleet.SeverityWarning
 
 	switch {
 	case !exists:
 		p.Cause = "it was removed, and " + p.Cause
 		p.Text = p.Component + ": " + p.Cause
 	case change.After == 0:
-		p.Severity = report.SeverityLost
+		p.Severity = fleet.SeverityLost
 	}
 	return p
 }
 
 // listFailingScrapes returns the components of which no scrape succeeds any more. Their samples do not
 // stop, because a failed scrape has some too.
-func (c *comparison) listFailingScrapes() (list []flows.Change) {
+func (c *comparison) listFailingScrapes() (list []fleet.FlowChange) {
 	for _, s := range c.rates {
 		hasStopped := s.Out.Before > 0 && s.Out.After == 0
 		if s.Unit == accounting.Scrapes && hasStopped && s.Lost.After > 0 {
-			list = append(list, flows.Change{Subject: s.Subject, Shift: s.Out, IsOutput: true})
+			list = append(list, fleet.FlowChange{FlowSubject: s.FlowSubject, FlowShift: s.Out, IsOutput: true})
 		}
 	}
 
-	slices.SortFunc(list, func(a, b flows.Change) int { return cmp.Compare(a.Component, b.Component) })
+	slices.SortFunc(list, func(a, b fleet.FlowChange) int { return cmp.Compare(a.Component, b.Component) })
 	return list
 }
 
 // hadFlow reports whether a node of the baseline has a matching flow for the subject.
-func (c *comparison) hadFlow(s flows.Subject, matches func(accounting.Flow) bool) bool {
+func (c *comparison) hadFlow(s fleet.FlowSubject, matches func(accounting.Flow) bool) bool {
 	return slices.ContainsFunc(listFlows(c.before), func(f accounting.Flow) bool {
 		return f.Unit == s.Unit && c.findName(f.Component) == s.Component && matches(f)
 	})
@@ -153,17 +152,17 @@ func (c *comparison) hadFlow(s flows.Subject, matches func(accounting.Flow) bool
 
 // isUnderstated reports whether the baseline has only a part of the normal rate: it was saved too early,
 // or the change has repaired most targets.
-func (c *comparison) isUnderstated(s flows.Subject) bool {
-	scrapes := c.rates[flows.Subject{Component: s.Component, Role: s.Role, Unit: accounting.Scrapes}]
+func (c *comparison) isUnderstated(s fleet.FlowSubject) bool {
+	scrapes := c.rates[fleet.FlowSubject{Component: s.Component, Role: s.Role, Unit: accounting.Scrapes}]
 	isRepaired := scrapes != nil && scrapes.Lost.Before > scrapes.Out.Before && scrapes.Out.After > scrapes.Out.Before
 	return isRepaired || c.hadFlow(s, isTooRecent)
 }
 
 // mayBePausing reports whether items that come in bursts have had too little time since the change. A node
 // knows their rate after the second burst.
-func (c *comparison) mayBePausing(change flows.Change) bool {
+func (c *comparison) mayBePausing(change fleet.FlowChange) bool {
 	age := c.measureAge() - accounting.RecordEvery
-	return c.hadFlow(change.Subject, func(f accounting.Flow) bool {
+	return c.hadFlow(change.FlowSubject, func(f accounting.Flow) bool {
 		pause := f.In.Pause
 		if change.IsOutput {
 			pause = f.Out.Pause
@@ -174,7 +173,7 @@ func (c *comparison) mayBePausing(change flows.Change) bool {
 
 // measureAge returns the time since the last start or reload of any node.
 func (c *comparison) measureAge() time.Duration {
-	newest := slices.MaxFunc(c.after.Nodes, func(a, b report.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
+	newest := slices.MaxFunc(c.after.Nodes, func(a, b fleet.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
 	return c.after.At.Sub(newest.Config.Loaded)
 }
 
@@ -182,14 +181,14 @@ func isInForeach(id string) bool { return strings.Contains("/"+id, "/foreach.") 
 
 // mayBeRemoved reports whether the absence of a component says nothing about the data. Items can
 // bypass a processor, and the components of a foreach come and go.
-func mayBeRemoved(s flows.Subject) bool {
+func mayBeRemoved(s fleet.FlowSubject) bool {
 	isEnd := s.Role.IsSource() || s.Role == accounting.RoleWriter
 	return !isEnd || isInForeach(s.Component)
 }
 
 // listLostTargets returns the components that have lost half of their targets, unless other components
 // have gained as many. Targets are counted exactly, so they need less tolerance than rates.
-func (c *comparison) listLostTargets() (list []flows.Change) {
+func (c *comparison) listLostTargets() (list []fleet.FlowChange) {
 	oldTotal, oldCounts := c.countTargets(c.before)
 	total, counts := c.countTargets(c.after)
 
@@ -201,7 +200,7 @@ func (c *comparison) listLostTargets() (list []flows.Change) {
 
 	for _, id := range slices.Sorted(maps.Keys(oldCounts)) {
 		if oldCounts[id] > 0 && 2*counts[id] <= oldCounts[id] {
-			list = append(list, flows.Change{
+			list = append(list, fleet.FlowChange{
 				Component: id,
 				Role:      accounting.RoleSource,
 				Unit:      accounting.Targets,
@@ -214,7 +213,7 @@ func (c *comparison) listLostTargets() (list []flows.Change) {
 }
 
 // countTargets returns numbers of targets that do not depend on the number of nodes.
-func (c *comparison) countTargets(f *report.Fleet) (total int, byName map[string]int) {
+func (c *comparison) countTargets(f *fleet.Status) (total int, byName map[string]int) {
 	byID := map[string]int{}
 	for i := range f.Nodes {
 		for _, d := range f.Nodes[i].Targets {

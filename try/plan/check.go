@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/selector"
@@ -36,8 +37,8 @@ func (r QueryReport) Passes() bool {
 }
 
 // SetSilent records the nodes that have not responded.
-func (s *State) SetSilent(nodes []report.Silent) {
-	s.Silent = append([]report.Silent{}, nodes...)
+func (s *State) SetSilent(nodes []fleet.Silent) {
+	s.Silent = append([]fleet.Silent{}, nodes...)
 	s.Notes = append(s.Notes, s.describeSilent()...)
 }
 

@@ -53,7 +53,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/writer"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -94,8 +94,8 @@ type State struct {
 	Queues []status.Endpoint `json:"queues"` // of all nodes
 	Series []volume.Sample   `json:"series"` // of all nodes
 
-	Silent          []report.Silent `json:"silent"` // the nodes whose series are missing
-	SharesDiscovery bool            `json:"sharesDiscovery,omitempty"`
+	Silent          []fleet.Silent `json:"silent"` // the nodes whose series are missing
+	SharesDiscovery bool           `json:"sharesDiscovery,omitempty"`
 }
 
 // A Component is one component of a Model.

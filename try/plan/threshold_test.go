@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/configdiff"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
@@ -41,7 +41,7 @@ func TestLimitsDropSeries(t *testing.T) {
 }
 
 func TestThresholdFailsIfExceededOrUnknown(t *testing.T) {
-	f := func(text string, silent []report.Silent, wantFailures int) {
+	f := func(text string, silent []fleet.Silent, wantFailures int) {
 		t.Helper()
 		var threshold Threshold
 		if err := threshold.Set(text); err != nil {
@@ -60,7 +60,7 @@ func TestThresholdFailsIfExceededOrUnknown(t *testing.T) {
 	f("3", nil, 1)
 	f("31%", nil, 0)
 	f("30%", nil, 1)
-	f("100%", []report.Silent{{Name: "b"}}, 1)
+	f("100%", []fleet.Silent{{Name: "b"}}, 1)
 
 	for _, text := range []string{"", "-1", "1.5", "101%", "NaN%", "many"} {
 		if new(Threshold).Set(text) == nil {

@@ -24,8 +24,8 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
-	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/selector"
@@ -39,7 +39,7 @@ import (
 type Node struct {
 	Pipeline *pipeline.Pipeline
 	Model    plan.Model
-	Status   report.Node
+	Status   fleet.Node
 	View     owner.View
 	Targets  []status.Target
 	Logs     []status.Source

@@ -3,7 +3,7 @@ package ui
 import (
 	"slices"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // backlogRows is the number of backlogs listed by default.
@@ -11,13 +11,13 @@ const backlogRows = 12
 
 // A backlogList is the table of backlogs that are stranded, held, relayed, waiting, rejected or abandoned.
 type backlogList struct {
-	Rows []report.Backlog
+	Rows []fleet.Backlog
 	More int    // rows that are left out
 	All  string // URL of the page with all rows
 }
 
 // newBacklogList returns the table of backlogs, which is shortened unless l requests all rows.
-func newBacklogList(l pageURL, backlogs []report.Backlog) backlogList {
+func newBacklogList(l pageURL, backlogs []fleet.Backlog) backlogList {
 	if l.Get("all") != "" || len(backlogs) <= backlogRows {
 		return backlogList{Rows: backlogs}
 	}
@@ -25,8 +25,8 @@ func newBacklogList(l pageURL, backlogs []report.Backlog) backlogList {
 }
 
 // filterBacklogs returns the backlogs of a component, or all if component is "".
-func filterBacklogs(backlogs []report.Backlog, component string) []report.Backlog {
-	return slices.DeleteFunc(slices.Clone(backlogs), func(b report.Backlog) bool {
+func filterBacklogs(backlogs []fleet.Backlog, component string) []fleet.Backlog {
+	return slices.DeleteFunc(slices.Clone(backlogs), func(b fleet.Backlog) bool {
 		return component != "" && b.Component != component
 	})
 }

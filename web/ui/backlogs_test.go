@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestPagesListTheBacklogsOfAllSignals(t *testing.T) {
-	u, fleet := loadFixture(t, "broken")
-	fleet.Status.Backlogs = []report.Backlog{
-		{Node: "n7", State: report.BacklogStranded, Unit: "samples", Items: 1200, Seen: fleet.Status.At.Add(-time.Minute)},
-		{Node: "n8", State: report.BacklogHeld, Peer: "n1", Unit: status.Lines, Items: 34},
+	u, state := loadFixture(t, "broken")
+	state.Status.Backlogs = []fleet.Backlog{
+		{Node: "n7", State: fleet.BacklogStranded, Unit: "samples", Items: 1200, Seen: state.Status.At.Add(-time.Minute)},
+		{Node: "n8", State: fleet.BacklogHeld, Peer: "n1", Unit: status.Lines, Items: 34},
 	}
 	f := func(path string, wantSamples, wantLines bool) {
 		t.Helper()
@@ -34,9 +34,9 @@ func TestPagesListTheBacklogsOfAllSignals(t *testing.T) {
 }
 
 func TestLongListOfBacklogsIsShortened(t *testing.T) {
-	u, fleet := loadFixture(t, "whole")
+	u, state := loadFixture(t, "whole")
 	for i := range backlogRows + 3 {
-		fleet.Status.Backlogs = append(fleet.Status.Backlogs, report.Backlog{Node: fmt.Sprint(i), State: report.BacklogWaiting, Peer: "a"})
+		state.Status.Backlogs = append(state.Status.Backlogs, fleet.Backlog{Node: fmt.Sprint(i), State: fleet.BacklogWaiting, Peer: "a"})
 	}
 	f := func(path string, rows int, more bool) {
 		t.Helper()
@@ -53,7 +53,7 @@ func TestLongListOfBacklogsIsShortened(t *testing.T) {
 func TestLagOfANodeNamesItsCause(t *testing.T) {
 	f := func(wantCause string, wantLate bool, queues ...status.Endpoint) {
 		t.Helper()
-		v := nodeViews(report.Fleet{Nodes: []report.Node{{Queues: queues}}})[0]
+		v := nodeViews(fleet.Status{Nodes: []fleet.Node{{Queues: queues}}})[0]
 		if v.Cause != wantCause || v.Late != wantLate {
 			t.Errorf("cause %q, late %t; want %q, %t", v.Cause, v.Late, wantCause, wantLate)
 		}

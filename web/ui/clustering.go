@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // clusteringView is the model of /clustering: coverage, nodes, load distribution and events.
@@ -41,7 +41,7 @@ func (u *UI) clusteringModel(r *http.Request) (any, error) {
 
 	l := newPageURL(r)
 	f := u.cfg.Fleet.Fleet(r.Context())
-	isAboutProblem := func(e report.Event) bool { return e.Problem != "" }
+	isAboutProblem := func(e fleet.Event) bool { return e.Problem != "" }
 	v := newClusteringView(f, slices.DeleteFunc(u.cfg.Fleet.Events(r.Context()), isAboutProblem))
 	v.Backlogs = newBacklogList(l, f.Backlogs)
 	if l.Get("all") == "" {
@@ -67,7 +67,7 @@ func (v *clusteringView) truncateNodes() {
 
 // newClusteringView builds the page from the nodes' reports and the events, which are sorted oldest
 // first.
-func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
+func newClusteringView(f fleet.Status, events []fleet.Event) clusteringView {
 	nodes := nodeViews(f)
 	v := clusteringView{
 		Cluster:  f.Cluster,
@@ -101,7 +101,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 }
 
 // coverageSentence summarises complete coverage.
-func coverageSentence(f report.Fleet) string {
+func coverageSentence(f fleet.Status) string {
 	targets := 0
 	own := 0
 	for _, c := range f.Coverage {
@@ -134,7 +134,7 @@ func coverageSentence(f report.Fleet) string {
 type quorumView struct{ Tone, Description string }
 
 // newQuorumView returns the view of q. It is empty if no quorum is required.
-func newQuorumView(q report.Quorum, now time.Time) quorumView {
+func newQuorumView(q fleet.Quorum, now time.Time) quorumView {
 	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, humanize.Verb(q.Serving, "serves", "serve"))
 	switch {
 	case q.Needed <= 1:
@@ -156,14 +156,14 @@ const coverageRows = 100
 
 // A coverageView is one component's row of the coverage table.
 type coverageView struct {
-	report.Coverage
+	fleet.Coverage
 	Whole       bool
 	Description string // of the coverage
 	More        int    // faults that are not listed
 }
 
 // coverageViews returns a row for each component.
-func coverageViews(f report.Fleet) []coverageView {
+func coverageViews(f fleet.Status) []coverageView {
 	var views []coverageView
 	for _, c := range f.Coverage {
 		v := coverageView{Coverage: c, Whole: c.Unowned == 0 && c.Multiple == 0 && len(c.Disagree) == 0}
@@ -190,7 +190,7 @@ func coverageViews(f report.Fleet) []coverageView {
 }
 
 // describeCoverage summarises the coverage faults of one component.
-func describeCoverage(c report.Coverage, now time.Time) string {
+func describeCoverage(c fleet.Coverage, now time.Time) string {
 	var parts []string
 	if c.UnlistedHosts > 0 {
 		parts = append(parts, fmt.Sprintf("the pods of %s scraped by nobody", plural(c.UnlistedHosts, "host")))
@@ -223,12 +223,12 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 
 // A driftView is a group of nodes whose configuration differs from the others'.
 type driftView struct {
-	report.Drift
+	fleet.Drift
 	Description string
 }
 
 // driftViews returns a notice for each difference between configurations.
-func driftViews(f report.Fleet) []driftView {
+func driftViews(f fleet.Status) []driftView {
 	var views []driftView
 	for _, d := range f.Drift {
 		text := fmt.Sprintf("%s %s another configuration than %s since %s.",
@@ -275,22 +275,22 @@ func describeSameConfig(nodes []nodeView) string {
 
 // A nodeView is one row of the table of nodes.
 type nodeView struct {
-	report.Node
+	fleet.Node
 	Self        bool
-	Silent      string          // why it sent no report
-	Tone        string          // of its state: good, busy, bad or dim
-	Description string          // of its state
-	Severity    report.Severity // of the problem that explains a bad state
-	Behind      time.Duration   // of its slowest endpoint
-	Cause       string          // of that lag, if it is a peer or rejected data
-	Late        bool            // the lag has reached lagCritical and is not caused by a peer
+	Silent      string         // why it sent no report
+	Tone        string         // of its state: good, busy, bad or dim
+	Description string         // of its state
+	Severity    fleet.Severity // of the problem that explains a bad state
+	Behind      time.Duration  // of its slowest endpoint
+	Cause       string         // of that lag, if it is a peer or rejected data
+	Late        bool           // the lag has reached lagCritical and is not caused by a peer
 	Clock       clockView
 	Hash        string // abbreviated configuration hash
 	Drifts      bool   // its configuration differs from the majority's
 }
 
 // nodeViews returns a row for each node, with unresponsive and dead nodes last.
-func nodeViews(f report.Fleet) []nodeView {
+func nodeViews(f fleet.Status) []nodeView {
 	drifts := driftPredicate(f)
 	var views []nodeView
 	for _, n := range f.Nodes {
@@ -302,12 +302,12 @@ func nodeViews(f report.Fleet) []nodeView {
 		v.Tone, v.Description = nodeState(n, f.At)
 
 		for _, q := range n.Queues {
-			b := report.ExplainLag(n.Name, q)
+			b := fleet.ExplainLag(n.Name, q)
 			if q.Delay() >= v.Behind {
 				v.Behind = q.Delay()
 				v.Cause = b.DescribeState()
 			}
-			if q.Delay() >= lagCritical && b.State != report.BacklogWaiting {
+			if q.Delay() >= lagCritical && b.State != fleet.BacklogWaiting {
 				v.Late = true
 			}
 		}
@@ -345,7 +345,7 @@ func nodeViews(f report.Fleet) []nodeView {
 
 // addDeadNodes adds a row for each node that has died in the last hour. It replaces the row of a
 // node that is also listed as silent.
-func addDeadNodes(views []nodeView, f report.Fleet) []nodeView {
+func addDeadNodes(views []nodeView, f fleet.Status) []nodeView {
 	for _, death := range f.ListDeaths() {
 		views = slices.DeleteFunc(views, func(v nodeView) bool { return v.Name == death.Node })
 		views = append(views, nodeView{
@@ -359,7 +359,7 @@ func addDeadNodes(views []nodeView, f report.Fleet) []nodeView {
 }
 
 // nodeState returns the tone and the text for the stage of a node.
-func nodeState(n report.Node, now time.Time) (tone, text string) {
+func nodeState(n fleet.Node, now time.Time) (tone, text string) {
 	switch n.Stage {
 	case "serving":
 		if n.Until.IsZero() {
@@ -404,7 +404,7 @@ func (n nodeView) sortRank() int {
 // driftPredicate returns a function that reports whether a node's configuration differs from the
 // majority's. If f.Drift is empty it compares hashes, because f.Drift omits recent differences,
 // which may be temporary.
-func driftPredicate(f report.Fleet) func(report.Node) bool {
+func driftPredicate(f fleet.Status) func(fleet.Node) bool {
 	named := map[string]bool{}
 	for _, d := range f.Drift {
 		for _, node := range d.Nodes {
@@ -417,7 +417,7 @@ func driftPredicate(f report.Fleet) func(report.Node) bool {
 		count[n.Config.Hash]++
 	}
 
-	return func(n report.Node) bool {
+	return func(n fleet.Node) bool {
 		if len(named) > 0 {
 			return named[n.Name]
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/balance"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -36,7 +36,7 @@ const maxEvenLoad = 1.05
 
 // newBalanceView describes the latest balance state that any node reports. The view is empty if
 // there is none.
-func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
+func newBalanceView(nodes []fleet.Node, sharesDiscovery bool) (v balanceView) {
 	var s *balance.State
 	for _, n := range nodes {
 		if n.Balance == nil {
@@ -50,7 +50,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		return v
 	}
 
-	hasGainedLoad := func(n report.Node) bool {
+	hasGainedLoad := func(n fleet.Node) bool {
 		hadNoLoad := n.From.After(s.At) || slices.Contains(s.Loads, balance.Share{Node: n.Name})
 		return n.Load.Series > 0 && hadNoLoad
 	}
@@ -85,7 +85,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 }
 
 // describeScale returns a sentence about the needed nodes with a leading space, or "".
-func describeScale(nodes []report.Node) string {
+func describeScale(nodes []fleet.Node) string {
 	for _, n := range nodes {
 		if n.Scale != nil {
 			return fmt.Sprintf(" An autoscaler would run %s: %s.", plural(n.Scale.Needed, "node"), n.Scale.Reason)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/balance"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 func TestBalanceViewDescribesLoad(t *testing.T) {
@@ -15,7 +15,7 @@ func TestBalanceViewDescribesLoad(t *testing.T) {
 		now := time.Unix(1000, 0)
 		s.At = now
 		stale := &balance.State{At: now.Add(-time.Minute), Busiest: "old", Worst: 9}
-		v := newBalanceView([]report.Node{{Balance: stale}, {Balance: &s}, {}}, false)
+		v := newBalanceView([]fleet.Node{{Balance: stale}, {Balance: &s}, {}}, false)
 		if text := v.Description + strings.Join(v.Problems, ""); !strings.Contains(text, want) {
 			t.Errorf("got %q, want it to contain %q", text, want)
 		}
@@ -27,7 +27,7 @@ func TestBalanceViewDescribesLoad(t *testing.T) {
 	f("b carries 1.20 times its fair share of the load. No move", balance.State{Busiest: "b", Worst: 1.2})
 	f("not known how even the load is: c does not answer.", balance.State{Paused: "c does not answer"})
 	f("http://x/ on b has 1.2M series, 2.1 times the fair share", balance.State{Busiest: "b", Worst: 1, OversizedTargets: []balance.Heavy{{URL: "http://x/", Node: "b", Series: 1_200_000, Share: 2.1}}})
-	if v := newBalanceView([]report.Node{{}}, false); v.Description != "" {
+	if v := newBalanceView([]fleet.Node{{}}, false); v.Description != "" {
 		t.Errorf("got %q without a balance state, want no text", v.Description)
 	}
 }
@@ -37,7 +37,7 @@ func TestBalanceViewSuggestsRemedies(t *testing.T) {
 	f := func(want string, s balance.State) {
 		t.Helper()
 		s.Busiest, s.Worst = "b", 1
-		if v := newBalanceView([]report.Node{{Balance: &s}}, false); len(v.Problems) != 1 || v.Problems[0] != want {
+		if v := newBalanceView([]fleet.Node{{Balance: &s}}, false); len(v.Problems) != 1 || v.Problems[0] != want {
 			t.Errorf("got %q; want %q", v.Problems, want)
 		}
 	}
@@ -56,9 +56,9 @@ func TestBalanceViewSuggestsRemedies(t *testing.T) {
 
 func TestLoadsFromBeforeAMoveAreNotShown(t *testing.T) {
 	s := &balance.State{At: noon, Busiest: "a", Worst: 2, Loads: []balance.Share{{Node: "a", Load: 2}, {Node: "b"}}}
-	for _, n := range []report.Node{{Name: "b"}, {Name: "c", From: noon.Add(time.Second)}} {
+	for _, n := range []fleet.Node{{Name: "b"}, {Name: "c", From: noon.Add(time.Second)}} {
 		n.Balance, n.Load.Series = s, 100
-		if v := newBalanceView([]report.Node{n}, false); v.Loads != nil || !strings.Contains(v.Description, "have moved") {
+		if v := newBalanceView([]fleet.Node{n}, false); v.Loads != nil || !strings.Contains(v.Description, "have moved") {
 			t.Errorf("with series on %s: %+v", n.Name, v)
 		}
 	}

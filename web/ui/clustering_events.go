@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 
 // An eventView is one row of the event list.
 type eventView struct {
-	report.Event
+	fleet.Event
 	Tone string // good, busy, bad or dim
 }
 
@@ -40,7 +40,7 @@ func (e eventView) MovedWords() string {
 
 // eventViews returns the latest events, the newest first, and how many there
 // are before them.
-func eventViews(now time.Time, events []report.Event) (latest []eventView, earlier int) {
+func eventViews(now time.Time, events []fleet.Event) (latest []eventView, earlier int) {
 	for _, e := range slices.Backward(events) {
 		if len(latest) == maxEvents {
 			return latest, len(events) - maxEvents
@@ -90,18 +90,18 @@ type eventMarker struct {
 func (m eventMarker) Left() int { return m.X - 6 }
 
 // newTimeline returns the timeline of the hour before the report.
-func newTimeline(f report.Fleet, events []report.Event) timeline {
+func newTimeline(f fleet.Status, events []fleet.Event) timeline {
 	start := f.At.Add(-timelineWindow)
 
 	// Nodes that have left keep a row while they have events in the window.
-	byNode := map[string][]report.Event{}
+	byNode := map[string][]fleet.Event{}
 	for _, e := range events {
 		if e.At.After(start) && !e.At.After(f.At) {
 			byNode[e.Node] = append(byNode[e.Node], e)
 		}
 	}
 
-	from := map[string]report.Node{}
+	from := map[string]fleet.Node{}
 	for _, n := range f.Nodes {
 		if _, seen := byNode[n.Name]; !seen {
 			byNode[n.Name] = nil
@@ -126,7 +126,7 @@ type timeRange struct{ from, now time.Time }
 
 // historyStart returns the earliest time for which the responding nodes have history, but not
 // before the start of the timeline.
-func historyStart(f report.Fleet, events []report.Event) time.Time {
+func historyStart(f fleet.Status, events []fleet.Event) time.Time {
 	first := f.At
 	for _, n := range f.Nodes {
 		if n.Started.Before(first) {
@@ -145,7 +145,7 @@ func historyStart(f report.Fleet, events []report.Event) time.Time {
 
 // timelineNodes returns the sorted names of the nodes to draw. If there are too many, nodes with
 // events come first.
-func timelineNodes(byNode map[string][]report.Event) []string {
+func timelineNodes(byNode map[string][]fleet.Event) []string {
 	var eventful, quiet []string
 	for name, events := range byNode {
 		if len(events) > 0 || len(byNode) <= preferredTimelineRows {
@@ -162,7 +162,7 @@ func timelineNodes(byNode map[string][]report.Event) []string {
 
 // newTimelineRow lays out the events of one node and its serving periods. The state before its
 // first event is inferred from that event, or from its current report.
-func newTimelineRow(name string, n report.Node, events []report.Event, known timeRange) timelineRow {
+func newTimelineRow(name string, n fleet.Node, events []fleet.Event, known timeRange) timelineRow {
 	start := known.now.Add(-timelineWindow)
 	toX := func(t time.Time) int {
 		return min(max(toThousandths(float64(t.Sub(start)), float64(timelineWindow)), 0), 1000)
@@ -213,7 +213,7 @@ func servesAfter(kind string) (serves, known bool) {
 }
 
 // servedBefore reports whether a node served at start, before the events.
-func servedBefore(n report.Node, events []report.Event, start time.Time) bool {
+func servedBefore(n fleet.Node, events []fleet.Event, start time.Time) bool {
 	for _, e := range events {
 		if serves, known := servesAfter(e.Kind); known {
 			return !serves

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // maxBars limits the bars of a chart. Beyond it, nodes with medium load are omitted.
@@ -36,8 +36,8 @@ type chartBar struct {
 
 // loadCharts returns the charts for targets, series and samples, or nil if fewer than two nodes
 // serve.
-func loadCharts(nodes []report.Node) []barChart {
-	var serving []report.Node
+func loadCharts(nodes []fleet.Node) []barChart {
+	var serving []fleet.Node
 	for _, n := range nodes {
 		if n.Stage == "serving" || n.Stage == "leaving" {
 			serving = append(serving, n)
@@ -48,16 +48,16 @@ func loadCharts(nodes []report.Node) []barChart {
 	}
 
 	return []barChart{
-		newBarChart("Targets", serving, func(n report.Node) float64 { return float64(n.Load.Owned) },
+		newBarChart("Targets", serving, func(n fleet.Node) float64 { return float64(n.Load.Owned) },
 			func(f float64) string { return humanize.Count(int64(f + 0.5)) }),
-		newBarChart("Series", serving, func(n report.Node) float64 { return float64(n.Load.Series) }, humanize.Short),
-		newBarChart("Samples per second", serving, func(n report.Node) float64 { return n.Load.SamplesPerSecond },
+		newBarChart("Series", serving, func(n fleet.Node) float64 { return float64(n.Load.Series) }, humanize.Short),
+		newBarChart("Samples per second", serving, func(n fleet.Node) float64 { return n.Load.SamplesPerSecond },
 			humanize.Short),
 	}
 }
 
 // newBarChart returns the chart for one kind of load.
-func newBarChart(title string, nodes []report.Node, load func(report.Node) float64, text func(float64) string) barChart {
+func newBarChart(title string, nodes []fleet.Node, load func(fleet.Node) float64, text func(float64) string) barChart {
 	var bars []chartBar
 	total := 0.0
 	for _, n := range nodes {

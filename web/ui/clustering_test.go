@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 )
@@ -24,18 +25,18 @@ var update = flag.Bool("update", false, "rewrite the golden pages")
 
 // A storedFleet is a Fleet that returns the contents of a file.
 type storedFleet struct {
-	Status report.Fleet     `json:"status"`
+	Status fleet.Status     `json:"status"`
 	Found  report.Page      `json:"page"`
 	One    report.Detail    `json:"detail"`
-	Past   []report.Event   `json:"events"`
+	Past   []fleet.Event    `json:"events"`
 	Hours  []report.History `json:"histories"`
 	Lines  report.LogPage   `json:"logs"`
 
 	lastQuery *report.Query
 }
 
-func (s *storedFleet) Fleet(context.Context) report.Fleet        { return s.Status }
-func (s *storedFleet) Problems(context.Context) []report.Problem { return s.Status.Problems }
+func (s *storedFleet) Fleet(context.Context) fleet.Status       { return s.Status }
+func (s *storedFleet) Problems(context.Context) []fleet.Problem { return s.Status.Problems }
 
 func (s *storedFleet) Targets(_ context.Context, q report.Query) (report.Page, error) {
 	s.lastQuery = &q
@@ -49,7 +50,7 @@ func (s *storedFleet) Detail(_ context.Context, id string, key owner.Key) (repor
 	return s.One, nil
 }
 
-func (s *storedFleet) Events(context.Context) []report.Event { return s.Past }
+func (s *storedFleet) Events(context.Context) []fleet.Event { return s.Past }
 
 func (s *storedFleet) Histories(context.Context, string) ([]report.History, error) {
 	return s.Hours, nil
@@ -66,21 +67,21 @@ func loadFixture(t testing.TB, name string) (*UI, *storedFleet) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fleet := new(storedFleet)
-	if err := json.Unmarshal(text, fleet); err != nil {
+	state := new(storedFleet)
+	if err := json.Unmarshal(text, state); err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range fleet.Status.Verdict {
-		about := report.AboutCluster
+	for _, text := range state.Status.Verdict {
+		about := fleet.AboutCluster
 		if strings.Contains(text, "deliver") {
-			about = report.AboutDelivery
+			about = fleet.AboutDelivery
 		}
-		fleet.Status.Problems = append(fleet.Status.Problems, report.Problem{Text: text, About: about})
+		state.Status.Problems = append(state.Status.Problems, fleet.Problem{Text: text, About: about})
 	}
 	return New(Config{
-		Pipeline: pipeline.New(pipeline.Config{}), Fleet: fleet, Self: fleet.Status.Asked, Prefix: "/divvy",
-		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return fleet.Status.At },
-	}), fleet
+		Pipeline: pipeline.New(pipeline.Config{}), Fleet: state, Self: state.Status.Asked, Prefix: "/divvy",
+		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return state.Status.At },
+	}), state
 }
 
 // getMain returns the status and the content of a page.
@@ -148,47 +149,47 @@ func TestPagesRejectUnknownTargetsAndComponents(t *testing.T) {
 func TestCoverageCountsOnlyClusteredTargets(t *testing.T) {
 	f := func(clustered bool, want string) {
 		t.Helper()
-		if got := describeCoverage(report.Coverage{Targets: 3, Clustered: clustered}, noon); got != want {
+		if got := describeCoverage(fleet.Coverage{Targets: 3, Clustered: clustered}, noon); got != want {
 			t.Errorf("clustered %t: got %q, want %q", clustered, got, want)
 		}
 	}
 	f(true, "each scraped once")
 	f(false, "not clustered: each node scrapes its own")
-	fleet := report.Fleet{Coverage: []report.Coverage{{Targets: 2}}, Nodes: []report.Node{{Stage: "serving"}, {Stage: "serving"}}}
-	if got := coverageSentence(fleet); got != "No targets are clustered: each node scrapes its own." {
+	state := fleet.Status{Coverage: []fleet.Coverage{{Targets: 2}}, Nodes: []fleet.Node{{Stage: "serving"}, {Stage: "serving"}}}
+	if got := coverageSentence(state); got != "No targets are clustered: each node scrapes its own." {
 		t.Errorf("got %q", got)
 	}
-	fleet.Coverage = append(fleet.Coverage, report.Coverage{Targets: 3, Clustered: true})
-	if got := coverageSentence(fleet); got != "Each of 3 targets is scraped once, by one of 2 serving nodes." {
+	state.Coverage = append(state.Coverage, fleet.Coverage{Targets: 3, Clustered: true})
+	if got := coverageSentence(state); got != "Each of 3 targets is scraped once, by one of 2 serving nodes." {
 		t.Errorf("got %q", got)
 	}
 }
 
 func TestCoverageIsIncompleteWithoutQuorum(t *testing.T) {
 	now := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
-	f := func(q report.Quorum, whole bool, tone, words string) {
+	f := func(q fleet.Quorum, whole bool, tone, words string) {
 		t.Helper()
-		fleet := report.Fleet{At: now, Quorum: q, Coverage: []report.Coverage{{Component: "a", Clustered: true, Targets: 3}}}
+		fleet := fleet.Status{At: now, Quorum: q, Coverage: []fleet.Coverage{{Component: "a", Clustered: true, Targets: 3}}}
 		v := newClusteringView(fleet, nil)
 		if want := (quorumView{tone, words}); v.Whole != whole || v.Quorum != want {
 			t.Errorf("%+v: whole %t, %+v", q, v.Whole, v.Quorum)
 		}
 	}
-	f(report.Quorum{Serving: 1, Admits: true}, true, "", "")
-	f(report.Quorum{Needed: 2, Serving: 3, Admits: true}, true, "good", "3 nodes serve; at least 2 are needed.")
-	f(report.Quorum{Needed: 3, Serving: 2}, false, "bad", "2 of 3 required nodes serve. No node scrapes until 3 do.")
-	f(report.Quorum{Needed: 3, Serving: 1, Deadline: now.Add(time.Minute)}, false, "bad",
+	f(fleet.Quorum{Serving: 1, Admits: true}, true, "", "")
+	f(fleet.Quorum{Needed: 2, Serving: 3, Admits: true}, true, "good", "3 nodes serve; at least 2 are needed.")
+	f(fleet.Quorum{Needed: 3, Serving: 2}, false, "bad", "2 of 3 required nodes serve. No node scrapes until 3 do.")
+	f(fleet.Quorum{Needed: 3, Serving: 1, Deadline: now.Add(time.Minute)}, false, "bad",
 		"1 of 3 required nodes serves. No node scrapes until 3 do, or until 03:01:00 UTC.")
-	f(report.Quorum{Needed: 3, Serving: 2, Admits: true}, true, "busy", "2 of 3 required nodes serve. They scrape all targets, because the others did not join in time.")
+	f(fleet.Quorum{Needed: 3, Serving: 2, Admits: true}, true, "busy", "2 of 3 required nodes serve. They scrape all targets, because the others did not join in time.")
 }
 
 // Each problem in the status banner links to the page with its details.
 func TestProblemsAreLinked(t *testing.T) {
-	u, fleet := loadFixture(t, "whole")
-	f := func(p report.Problem, path string) {
+	u, state := loadFixture(t, "whole")
+	f := func(p fleet.Problem, path string) {
 		t.Helper()
-		for _, list := range [][]report.Problem{{p}, {{Text: "another", About: report.AboutCluster}, p}} {
-			fleet.Status.Problems = list
+		for _, list := range [][]fleet.Problem{{p}, {{Text: "another", About: fleet.AboutCluster}, p}} {
+			state.Status.Problems = list
 			w := httptest.NewRecorder()
 			u.ServeHTTP(w, httptest.NewRequest("GET", "/divvy/", nil))
 			if want := `href="/divvy` + path + `" title="` + p.Text + `">` + p.Text + `</a>`; !strings.Contains(w.Body.String(), want) {
@@ -196,35 +197,35 @@ func TestProblemsAreLinked(t *testing.T) {
 			}
 		}
 	}
-	f(report.Problem{Text: "11 of 59 targets down", About: report.AboutTargets}, "/targets?health=down")
-	f(report.Problem{Text: "cannot deliver", About: report.AboutDelivery}, "/delivery")
-	f(report.Problem{Text: "n4 died", About: report.AboutCluster}, "/clustering")
+	f(fleet.Problem{Text: "11 of 59 targets down", About: fleet.AboutTargets}, "/targets?health=down")
+	f(fleet.Problem{Text: "cannot deliver", About: fleet.AboutDelivery}, "/delivery")
+	f(fleet.Problem{Text: "n4 died", About: fleet.AboutCluster}, "/clustering")
 }
 
 func TestTimelineFollowsEvents(t *testing.T) {
 	now := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
 	ago := func(min int) time.Time { return now.Add(-time.Duration(min) * time.Minute) }
-	serving := report.Node{Name: "a", Stage: "serving", From: ago(90)}
-	f := func(n report.Node, want []servingPeriod, events ...report.Event) {
+	serving := fleet.Node{Name: "a", Stage: "serving", From: ago(90)}
+	f := func(n fleet.Node, want []servingPeriod, events ...fleet.Event) {
 		t.Helper()
 		if diff := cmp.Diff(want, newTimelineRow("a", n, events, timeRange{ago(60), now}).Bands); diff != "" {
 			t.Error(diff)
 		}
 	}
-	at := func(min int, kind string) report.Event { return report.Event{Node: "a", At: ago(min), Kind: kind} }
+	at := func(min int, kind string) fleet.Event { return fleet.Event{Node: "a", At: ago(min), Kind: kind} }
 	f(serving, []servingPeriod{{0, 1000}})
-	f(report.Node{Stage: "serving", From: ago(30)}, []servingPeriod{{500, 500}})
-	f(report.Node{Stage: "viewing"}, nil)
+	f(fleet.Node{Stage: "serving", From: ago(30)}, []servingPeriod{{500, 500}})
+	f(fleet.Node{Stage: "viewing"}, nil)
 	f(serving, []servingPeriod{{0, 500}, {750, 250}}, at(30, "left"), at(20, "joining"), at(15, "joined"))
-	f(report.Node{}, []servingPeriod{{0, 250}}, at(45, "died"))
-	f(report.Node{}, []servingPeriod{{250, 250}}, at(45, "joined"), at(30, "fenced"), at(10, "left"))
+	f(fleet.Node{}, []servingPeriod{{0, 250}}, at(45, "died"))
+	f(fleet.Node{}, []servingPeriod{{250, 250}}, at(45, "joined"), at(30, "fenced"), at(10, "left"))
 	f(serving, []servingPeriod{{0, 1000}}, at(30, "reloaded"))
 }
 
 func TestChartOfManyNodesShowsExtremes(t *testing.T) {
-	var nodes []report.Node
+	var nodes []fleet.Node
 	for i := range 100 {
-		nodes = append(nodes, report.Node{Name: string(rune('a' + i%26)), Stage: "serving", Load: report.Load{Owned: i}})
+		nodes = append(nodes, fleet.Node{Name: string(rune('a' + i%26)), Stage: "serving", Load: fleet.Load{Owned: i}})
 	}
 	p := loadCharts(nodes)[0]
 	if len(p.Bars) != maxBars || p.Bars[0].Text != "99" || p.Bars[maxBars-1].Text != "0" || p.Bars[maxBars/2].Gap != 100-maxBars {
@@ -236,16 +237,16 @@ func TestChartOfManyNodesShowsExtremes(t *testing.T) {
 }
 
 func TestNodesThatDriftAreMarked(t *testing.T) {
-	f := func(drift []report.Drift, hashes []string, want ...string) {
+	f := func(drift []fleet.Drift, hashes []string, want ...string) {
 		t.Helper()
-		fleet := report.Fleet{Drift: drift}
+		state := fleet.Status{Drift: drift}
 		for i, hash := range hashes {
-			n := report.Node{Name: string(rune('a' + i))}
+			n := fleet.Node{Name: string(rune('a' + i))}
 			n.Config.Hash = hash
-			fleet.Nodes = append(fleet.Nodes, n)
+			state.Nodes = append(state.Nodes, n)
 		}
 		var got []string
-		for _, n := range nodeViews(fleet) {
+		for _, n := range nodeViews(state) {
 			if n.Drifts {
 				got = append(got, n.Name)
 			}
@@ -258,13 +259,13 @@ func TestNodesThatDriftAreMarked(t *testing.T) {
 	f(nil, []string{"1", "1", "1"})
 	f(nil, []string{"1", "2", "1"}, "b")
 	f(nil, []string{"1", "2"}, "a", "b")
-	f([]report.Drift{{Nodes: []string{"b"}}}, []string{"1", "2"}, "b")
+	f([]fleet.Drift{{Nodes: []string{"b"}}}, []string{"1", "2"}, "b")
 }
 
 func TestTruncatedNodeListKeepsUnusualNodes(t *testing.T) {
-	f := report.Fleet{Asked: "n050", Silent: []report.Silent{{Name: "silent"}}}
+	f := fleet.Status{Asked: "n050", Silent: []fleet.Silent{{Name: "silent"}}}
 	for i := range 100 {
-		n := report.Node{Name: fmt.Sprintf("n%03d", i), Stage: "serving"}
+		n := fleet.Node{Name: fmt.Sprintf("n%03d", i), Stage: "serving"}
 		if i == 70 {
 			n.Stage = "fenced"
 		}

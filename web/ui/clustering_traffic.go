@@ -7,7 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 const secondsPerMonth = 30 * 24 * 3600
@@ -29,10 +29,10 @@ type trafficRow struct {
 	Width     int // of its bar, of 1000
 }
 
-func newTrafficView(f report.Fleet) (v trafficView) {
-	sum := report.SumTraffic(f.Nodes)
+func newTrafficView(f fleet.Status) (v trafficView) {
+	sum := fleet.SumTraffic(f.Nodes)
 	total := sum.Total()
-	usesZones := slices.ContainsFunc(f.Nodes, func(n report.Node) bool {
+	usesZones := slices.ContainsFunc(f.Nodes, func(n fleet.Node) bool {
 		return n.Zone != "" || n.Locality != owner.LocalityOff
 	})
 	isRelevant := usesZones || sum.Zone+sum.Across > 0 || f.SharesDiscovery
@@ -64,8 +64,8 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 }
 
 // describeLocality describes the effect of the locality setting, or the traffic that it would save.
-func describeLocality(f report.Fleet, sum report.Traffic) (tone, text string) {
-	wanted := slices.MaxFunc(f.Nodes, func(a, b report.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
+func describeLocality(f fleet.Status, sum fleet.Traffic) (tone, text string) {
+	wanted := slices.MaxFunc(f.Nodes, func(a, b fleet.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
 	monthly := humanize.Bytes(int64(sum.Across * secondsPerMonth))
 
 	switch {

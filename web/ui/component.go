@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/docs"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -22,8 +22,8 @@ type componentPage struct {
 	ID, LocalID, Kind, Module string // Module "": the root
 	State, Message            string
 	Since                     time.Time
-	Severity                  report.Severity // of its worst problem, if it has one
-	API                       string          // path of the component in the JSON API
+	Severity                  fleet.Severity // of its worst problem, if it has one
+	API                       string         // path of the component in the JSON API
 
 	Balance      balanceSection
 	Sections     []sectionView

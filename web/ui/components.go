@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -32,7 +32,7 @@ type stateCount struct {
 type componentRow struct {
 	ID, Module, State, Message string
 	Since                      time.Time
-	Severity                   report.Severity // of its worst problem, if it has one
+	Severity                   fleet.Severity // of its worst problem, if it has one
 }
 
 // rootModule stands for the root, whose ID is empty, in a query.
@@ -76,7 +76,7 @@ func describeHealth(c pipeline.ComponentState) string {
 }
 
 // addProblem marks a component for which any node reports a problem.
-func (row componentRow) addProblem(problems map[string]report.Problem) componentRow {
+func (row componentRow) addProblem(problems map[string]fleet.Problem) componentRow {
 	p, ok := problems[row.ID]
 	if !ok {
 		return row

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -25,7 +26,7 @@ type deliveryPage struct {
 	All       string          // URL of the page that leaves nothing out
 	Backlogs  backlogList
 	Fault     string // why the last hour cannot be shown
-	Silent    []report.Silent
+	Silent    []fleet.Silent
 }
 
 // A fleetEndpoint is an endpoint on all nodes that send to it.
@@ -58,7 +59,7 @@ func (u *UI) deliveryModel(r *http.Request) (any, error) {
 }
 
 // newDeliveryPage returns the page without plots.
-func newDeliveryPage(l pageURL, f report.Fleet) deliveryPage {
+func newDeliveryPage(l pageURL, f fleet.Status) deliveryPage {
 	page := deliveryPage{Component: l.Get("component"), Self: f.Asked, Silent: f.Silent, All: l.With("all", "yes")}
 	page.Backlogs = newBacklogList(l, filterBacklogs(f.Backlogs, page.Component))
 
@@ -80,7 +81,7 @@ func newDeliveryPage(l pageURL, f report.Fleet) deliveryPage {
 }
 
 // listEndpointRows returns the endpoints of a component ("": of all) on each node, most urgent first.
-func listEndpointRows(f report.Fleet, component string) []endpointRow {
+func listEndpointRows(f fleet.Status, component string) []endpointRow {
 	var rows []endpointRow
 	for _, n := range f.Nodes {
 		for _, e := range n.Queues {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -32,12 +32,12 @@ func (e endpointRow) ID() string { return "endpoint-" + hashID(e.Node, e.Compone
 func (e endpointRow) IsFailing() bool { return e.Tone == "bad" }
 
 // Severity returns the effect of the endpoint's state on the data, or "" if it has none.
-func (e endpointRow) Severity() report.Severity {
+func (e endpointRow) Severity() fleet.Severity {
 	switch {
 	case e.IsFailing() && e.IsLosing:
-		return report.SeverityLost
+		return fleet.SeverityLost
 	case e.NeedsAttention():
-		return report.SeverityDelayed
+		return fleet.SeverityDelayed
 	}
 	return ""
 }
@@ -46,7 +46,7 @@ func (e endpointRow) Severity() report.Severity {
 func (e endpointRow) NeedsAttention() bool { return e.IsFailing() || e.Tone == "busy" }
 
 // HasFailingTenants reports whether some tenants fail while the others are delivered.
-func (e endpointRow) HasFailingTenants() bool { return report.HasFailingTenants(e.Endpoint) }
+func (e endpointRow) HasFailingTenants() bool { return fleet.HasFailingTenants(e.Endpoint) }
 
 // HasTenantProblem reports whether a tenant fails, lags or has had samples discarded.
 func (e endpointRow) HasTenantProblem() bool {
@@ -89,7 +89,7 @@ func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 	row := endpointRow{Node: node, Endpoint: e, IsLosing: e.Refused}
 	row.Tone, row.Description = endpointState(e, now)
 	if !row.HasFailingTenants() { // each tenant has its own backoff
-		row.Description += report.DescribeBackoff(e, now)
+		row.Description += fleet.DescribeBackoff(e, now)
 	}
 
 	for _, n := range e.Dropped {
@@ -100,8 +100,8 @@ func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 
 // withLosses returns e as failing if it has lost items and a problem reports that its component
 // loses data. The endpoint's own state does not show a receiver that rejects only some items.
-func (e endpointRow) withLosses(problems []report.Problem) endpointRow {
-	isReported := slices.ContainsFunc(problems, func(p report.Problem) bool {
+func (e endpointRow) withLosses(problems []fleet.Problem) endpointRow {
+	isReported := slices.ContainsFunc(problems, func(p fleet.Problem) bool {
 		return p.IsLoss && p.Component == e.Component
 	})
 	if !isReported || e.Lost == 0 {
@@ -128,30 +128,30 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 		behind += " since " + humanize.Clock(now, e.FailingSince)
 	}
 
-	switch b := report.ExplainLag("", e); {
-	case b.State == report.BacklogRelayed:
+	switch b := fleet.ExplainLag("", e); {
+	case b.State == fleet.BacklogRelayed:
 		return "busy", "delivering through " + b.Peer + "; cannot reach the receiver directly" + formatError(": ", e)
 	case e.Refused:
 		return "bad", "Receiver rejects " + e.Units() + " since " + humanize.Clock(now, e.FailingSince) +
 			"; they are lost: " + e.Err
 	case e.TenantErr != "":
 		return "bad", e.TenantErr
-	case report.HasFailingTenants(e):
-		return "busy", report.DescribeFailingTenants(e.FailingTenants)
-	case b.State == report.BacklogWaiting:
+	case fleet.HasFailingTenants(e):
+		return "busy", fleet.DescribeFailingTenants(e.FailingTenants)
+	case b.State == fleet.BacklogWaiting:
 		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" +
 			formatError("; last error: ", e)
-	case b.State == report.BacklogRejected:
-		return "busy", "delivering; some " + report.NameRejected(e) +
+	case b.State == fleet.BacklogRejected:
+		return "busy", "delivering; some " + fleet.NameRejected(e) +
 			" fail, and only those are " + behind + ", in a side queue"
 	case e.Err != "" && e.Delay() >= lagWarning:
 		return "bad", behind + ": " + e.Err
 	case e.Err != "":
 		return "busy", "trying again: " + e.Err
 	case e.Apart > 0 && e.Delay() < lagWarning:
-		return "busy", "delivering; some " + report.NameRejected(e) + " fail"
+		return "busy", "delivering; some " + fleet.NameRejected(e) + " fail"
 	case e.Apart > 0:
-		return "bad", behind + ", with failing " + report.NameRejected(e) + " in a side queue"
+		return "bad", behind + ", with failing " + fleet.NameRejected(e) + " in a side queue"
 	case e.Delay() >= lagCritical:
 		return "bad", behind
 	case e.Delay() >= lagWarning:

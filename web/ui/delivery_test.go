@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -39,18 +39,18 @@ func TestEndpointStateIsDescribed(t *testing.T) {
 		"bad", "Receiver rejects samples since 14:02:10 UTC; they are lost: HTTP 400")
 }
 
-func getDeliveryPage(url string, f report.Fleet) deliveryPage {
+func getDeliveryPage(url string, f fleet.Status) deliveryPage {
 	return newDeliveryPage(newPageURL(httptest.NewRequest("GET", url, nil)), f)
 }
 
 func TestFailingNodesAreListedFirst(t *testing.T) {
-	f := report.Fleet{Asked: "n00"}
+	f := fleet.Status{Asked: "n00"}
 	for i := range 100 {
 		e := status.Endpoint{Name: "e", Sent: 1, Dropped: map[string]int64{"http_400": 2, "none": 0}}
 		if i == 70 {
 			e.Err, e.Lag = "no", time.Hour
 		}
-		f.Nodes = append(f.Nodes, report.Node{Name: fmt.Sprintf("n%02d", i), Queues: []status.Endpoint{e}})
+		f.Nodes = append(f.Nodes, fleet.Node{Name: fmt.Sprintf("n%02d", i), Queues: []status.Endpoint{e}})
 	}
 
 	page := getDeliveryPage("/delivery", f)
@@ -69,7 +69,7 @@ func TestFailingNodesAreListedFirst(t *testing.T) {
 }
 
 func TestEndpointsOfAllSignalsAreListedByUrgency(t *testing.T) {
-	fleet := report.Fleet{Nodes: []report.Node{{Queues: []status.Endpoint{
+	fleet := fleet.Status{Nodes: []fleet.Node{{Queues: []status.Endpoint{
 		{Component: "metrics", Name: "a", Sent: 1},
 		{Component: "metrics", Name: "b"},
 		{Component: "spans", Err: "HTTP 503", Lag: time.Hour},
@@ -90,17 +90,17 @@ func TestEndpointsOfAllSignalsAreListedByUrgency(t *testing.T) {
 }
 
 func TestEndpointShowsItsLossWhileThatIsAProblem(t *testing.T) {
-	f := func(lost int64, p report.Problem, want string) {
+	f := func(lost int64, p fleet.Problem, want string) {
 		t.Helper()
 		e := status.Endpoint{Component: "a", Sent: 1, Dropped: map[string]int64{"http_400": lost}}
-		if got := newEndpointRow("n", e, noon).withLosses([]report.Problem{p}).State(); got != want {
+		if got := newEndpointRow("n", e, noon).withLosses([]fleet.Problem{p}).State(); got != want {
 			t.Errorf("%d lost, %+v: %s; want %s", lost, p, got, want)
 		}
 	}
-	f(2, report.Problem{Component: "a", IsLoss: true}, "recent loss")
-	f(0, report.Problem{Component: "a", IsLoss: true}, "delivering")
-	f(2, report.Problem{Component: "b", IsLoss: true}, "delivering")
-	f(2, report.Problem{Component: "a"}, "delivering")
+	f(2, fleet.Problem{Component: "a", IsLoss: true}, "recent loss")
+	f(0, fleet.Problem{Component: "a", IsLoss: true}, "delivering")
+	f(2, fleet.Problem{Component: "b", IsLoss: true}, "delivering")
+	f(2, fleet.Problem{Component: "a"}, "delivering")
 }
 
 func TestOnlyPlotsThatShowTroubleAreAdded(t *testing.T) {
@@ -144,8 +144,8 @@ func TestSamplesOfFailingSeriesAreExplained(t *testing.T) {
 func TestFailingItemsCountAsWaiting(t *testing.T) {
 	f := func(refused bool) {
 		t.Helper()
-		n := report.Node{Queues: []status.Endpoint{{Backlog: 5, Apart: 160, Refused: refused}}}
-		e := getDeliveryPage("/delivery", report.Fleet{Nodes: []report.Node{n, n}}).Endpoints[0]
+		n := fleet.Node{Queues: []status.Endpoint{{Backlog: 5, Apart: 160, Refused: refused}}}
+		e := getDeliveryPage("/delivery", fleet.Status{Nodes: []fleet.Node{n, n}}).Endpoints[0]
 
 		text := e.Selected.ApartWords()
 		if e.Waiting != 330 || strings.Contains(text, "delivered meanwhile") == refused {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -46,9 +47,9 @@ type graphNode struct {
 	Modules                []string // modules that it created
 	Loss                   string   // the rate of failed or dropped items
 	IsFailing, IsLosing    bool
-	Members                []string        // of a group: the number of components of each type
-	Severity               report.Severity // of its worst problem, if it has one
-	Cause                  graphText       // why it is unhealthy
+	Members                []string       // of a group: the number of components of each type
+	Severity               fleet.Severity // of its worst problem, if it has one
+	Cause                  graphText      // why it is unhealthy
 	X, Y, W, H             float64
 }
 
@@ -159,7 +160,7 @@ func windowOptions(selected, minWindow time.Duration) (list []selectOption) {
 // buildGraph returns the page of a module without positions. totals are the accounts by ID, and
 // problems are sorted.
 func buildGraph(
-	module string, all []pipeline.ComponentState, totals map[string][]accounting.Account, problems []report.Problem,
+	module string, all []pipeline.ComponentState, totals map[string][]accounting.Account, problems []fleet.Problem,
 ) graphPage {
 	p := graphPage{Module: module, Crumbs: moduleBreadcrumbs(module, all)}
 	worst := indexNestedProblems(problems)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -36,7 +37,7 @@ type logsPage struct {
 	Pager      pager
 	Lost       []lossRow // should have been delivered
 	Dropped    []lossRow // by rules
-	Silent     []report.Silent
+	Silent     []fleet.Silent
 	Unread     []report.Unread
 }
 
@@ -72,7 +73,7 @@ func logQuery(l pageURL) report.LogQuery {
 }
 
 // listLogs builds the page from the query result.
-func listLogs(l pageURL, f report.Fleet, found report.LogPage) logsPage {
+func listLogs(l pageURL, f fleet.Status, found report.LogPage) logsPage {
 	q := logQuery(l)
 	showsAllReaders := len(found.Components) > 0 && q.Component == ""
 	page := logsPage{

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -17,7 +18,7 @@ type overviewPage struct {
 	Cluster  string
 	Problems problemList
 	Summary  string // of coverage and configuration, for a fleet without problems
-	Notes    []report.Problem
+	Notes    []fleet.Problem
 	Signals  report.Signals
 	Cards    []signalCard
 	Graph    graphPage
@@ -64,21 +65,21 @@ func (u *UI) overviewModel(r *http.Request) (any, error) {
 
 // fetchFleet returns the status of the fleet. If Config.Fleet is nil, it has only this node's name and
 // problems.
-func (u *UI) fetchFleet(ctx context.Context) report.Fleet {
+func (u *UI) fetchFleet(ctx context.Context) fleet.Status {
 	if u.cfg.Fleet != nil {
 		return u.cfg.Fleet.Fleet(ctx)
 	}
-	return report.Fleet{
+	return fleet.Status{
 		Asked:    u.cfg.Self,
-		Nodes:    []report.Node{{Name: u.cfg.Self, Stage: "serving"}},
+		Nodes:    []fleet.Node{{Name: u.cfg.Self, Stage: "serving"}},
 		Problems: u.listProblems(ctx),
 	}
 }
 
 // summarizeFleet describes the coverage and the configuration of a fleet without problems.
-func summarizeFleet(f report.Fleet) string {
+func summarizeFleet(f fleet.Status) string {
 	text := "No problem is reported."
-	isShared := func(c report.Coverage) bool { return c.Clustered && c.Targets > 0 }
+	isShared := func(c fleet.Coverage) bool { return c.Clustered && c.Targets > 0 }
 	if f.Quorum.Admits && slices.ContainsFunc(f.Coverage, isShared) {
 		text = coverageSentence(f)
 	}
@@ -103,7 +104,7 @@ type nodeTiles struct {
 	IsCompact bool // a serving node shows only its name
 }
 
-func newNodeTiles(nodes []nodeView, problems []report.Problem) nodeTiles {
+func newNodeTiles(nodes []nodeView, problems []fleet.Problem) nodeTiles {
 	sortTiles(nodes, problems)
 	shown := min(len(nodes), maxTiles)
 	return nodeTiles{
@@ -115,7 +116,7 @@ func newNodeTiles(nodes []nodeView, problems []report.Problem) nodeTiles {
 }
 
 // sortTiles puts failing nodes first, then those that a problem names, and sorts each group by name.
-func sortTiles(nodes []nodeView, problems []report.Problem) {
+func sortTiles(nodes []nodeView, problems []fleet.Problem) {
 	isNamed := map[string]bool{}
 	for _, p := range problems {
 		for _, name := range p.Nodes.Names() {

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -19,9 +19,9 @@ func checkOverviewEdges(t *testing.T, all []pipeline.ComponentState, failing []s
 	for _, c := range all {
 		totals[c.ID] = newTotals(accounting.Samples, accounting.Rates{Out: 10})
 	}
-	var problems []report.Problem
+	var problems []fleet.Problem
 	for _, id := range failing {
-		problems = append(problems, report.Problem{Component: id, Cause: "a fault"})
+		problems = append(problems, fleet.Problem{Component: id, Cause: "a fault"})
 	}
 
 	var got []string

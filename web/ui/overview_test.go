@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -25,17 +25,17 @@ func checkInOrder(t *testing.T, page string, texts ...string) {
 }
 
 func TestOverviewListsLossesFirst(t *testing.T) {
-	u, fleet := loadFixture(t, "whole")
-	fleet.Status.Problems = []report.Problem{
-		{Text: "only a <text>", About: report.AboutCluster},
-		{Text: "1", Severity: report.SeverityDelayed, Component: "loki.write.a", Cause: "HTTP 503"},
+	u, state := loadFixture(t, "whole")
+	state.Status.Problems = []fleet.Problem{
+		{Text: "only a <text>", About: fleet.AboutCluster},
+		{Text: "1", Severity: fleet.SeverityDelayed, Component: "loki.write.a", Cause: "HTTP 503"},
 		{
 			Text:      "2",
-			Severity:  report.SeverityLost,
+			Severity:  fleet.SeverityLost,
 			Component: "loki.write.b",
 			Cause:     "HTTP 400",
-			Since:     fleet.Status.At.Add(-3 * time.Minute),
-			Nodes:     report.NewNodeSet("n2", "n1"),
+			Since:     state.Status.At.Add(-3 * time.Minute),
+			Nodes:     fleet.NewNodeSet("n2", "n1"),
 			Runbook:   "runbooks#divvydatadropped",
 		},
 	}
@@ -51,10 +51,10 @@ func TestOverviewListsLossesFirst(t *testing.T) {
 }
 
 func TestDeadNodeHasARow(t *testing.T) {
-	u, fleet := loadFixture(t, "whole")
-	death := report.Event{At: fleet.Status.At.Add(-time.Minute), Node: "gone", Kind: "died"}
-	fleet.Status.Nodes[0].Events = []report.Event{death}
-	fleet.Status.Silent = []report.Silent{{Name: "gone", Reason: "refused"}, {Name: "frozen", Reason: "timeout"}}
+	u, state := loadFixture(t, "whole")
+	death := fleet.Event{At: state.Status.At.Add(-time.Minute), Node: "gone", Kind: "died"}
+	state.Status.Nodes[0].Events = []fleet.Event{death}
+	state.Status.Silent = []fleet.Silent{{Name: "gone", Reason: "refused"}, {Name: "frozen", Reason: "timeout"}}
 
 	for _, path := range []string{"/", "/clustering"} {
 		_, main := getMain(t, u, path)
@@ -66,7 +66,7 @@ func TestDeadNodeHasARow(t *testing.T) {
 }
 
 func TestComponentsWithLossesComeFirst(t *testing.T) {
-	problems := map[string]report.Problem{"b": {Severity: report.SeverityDelayed}, "c": {Severity: report.SeverityLost}}
+	problems := map[string]fleet.Problem{"b": {Severity: fleet.SeverityDelayed}, "c": {Severity: fleet.SeverityLost}}
 	var rows []componentRow
 	for _, id := range []string{"a", "b", "c"} {
 		rows = append(rows, newComponentRow(newComponentState(id)).addProblem(problems))
@@ -80,7 +80,7 @@ func TestComponentsWithLossesComeFirst(t *testing.T) {
 
 func TestModuleBoxShowsTheCauseFromInside(t *testing.T) {
 	all := []pipeline.ComponentState{newComponentState("box"), newComponentState("other")}
-	problems := []report.Problem{{Component: "box/loki.write.a", Cause: "HTTP 401"}}
+	problems := []fleet.Problem{{Component: "box/loki.write.a", Cause: "HTTP 401"}}
 
 	nodes := buildGraph("", all, nil, problems).Nodes
 	if nodes[0].State != unhealthyState || nodes[0].Cause.Text != "HTTP 401" || nodes[1].State != "healthy" {
@@ -154,7 +154,7 @@ func TestNodesAreSortedByProblemsAndName(t *testing.T) {
 	nodes[0].Self = true
 	nodes[1].Tone = "bad"
 	nodes[2].Problems = []string{"one that the fleet does not list"}
-	problems := []report.Problem{{Nodes: report.NewNodeSet("e")}}
+	problems := []fleet.Problem{{Nodes: fleet.NewNodeSet("e")}}
 
 	got := ""
 	for _, tile := range newNodeTiles(nodes, problems).Tiles {
@@ -195,9 +195,9 @@ func TestCardSaysThatAllIsDropped(t *testing.T) {
 }
 
 func TestBannerHasTheWorstSeverity(t *testing.T) {
-	u, fleet := loadFixture(t, "whole")
-	for _, severity := range []report.Severity{report.SeverityWarning, report.SeverityDelayed, report.SeverityLost} {
-		fleet.Status.Problems = append(fleet.Status.Problems, report.Problem{Text: "a fault", Severity: severity})
+	u, state := loadFixture(t, "whole")
+	for _, severity := range []fleet.Severity{fleet.SeverityWarning, fleet.SeverityDelayed, fleet.SeverityLost} {
+		state.Status.Problems = append(state.Status.Problems, fleet.Problem{Text: "a fault", Severity: severity})
 
 		attribute := ` bad" data-severity="` + string(severity)
 		checkInOrder(t, getPage(u, "/divvy/").Body.String(), "strip"+attribute, "verdict"+attribute)
@@ -205,8 +205,8 @@ func TestBannerHasTheWorstSeverity(t *testing.T) {
 }
 
 func TestNotesHaveARunbookAndAreNoProblems(t *testing.T) {
-	u, fleet := loadFixture(t, "whole")
-	fleet.Status.NoteDetails = []report.Problem{{Text: "fewer lines", Severity: report.SeverityNote, Runbook: "runbooks#volume"}}
+	u, state := loadFixture(t, "whole")
+	state.Status.NoteDetails = []fleet.Problem{{Text: "fewer lines", Severity: fleet.SeverityNote, Runbook: "runbooks#volume"}}
 
 	_, main := getMain(t, u, "/")
 	checkInOrder(t, main, "All is well", "1 note", "fewer lines", `href="/divvy/docs/runbooks#volume"`)

@@ -8,27 +8,27 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // listProblems returns the problems, the worst first. They cover the fleet, or only this node if
 // Config.Fleet is nil.
-func (u *UI) listProblems(ctx context.Context) []report.Problem {
+func (u *UI) listProblems(ctx context.Context) []fleet.Problem {
 	if u.cfg.Fleet != nil {
 		return sortProblems(u.cfg.Fleet.Problems(ctx))
 	}
 
-	var list []report.Problem
+	var list []fleet.Problem
 	for _, text := range u.cfg.Notices() {
-		list = append(list, report.Problem{Text: text})
+		list = append(list, fleet.Problem{Text: text})
 	}
 	for _, c := range u.cfg.Pipeline.Components() {
 		if isUnhealthy(c) {
-			list = append(list, report.Problem{
+			list = append(list, fleet.Problem{
 				Text:      fmt.Sprintf("Component %s is %s: %s", c.ID, c.Health.State, c.Health.Message),
-				About:     report.AboutComponent,
+				About:     fleet.AboutComponent,
 				Component: c.ID,
 				Cause:     c.Health.Message,
 				Since:     c.Health.Since,
@@ -36,7 +36,7 @@ func (u *UI) listProblems(ctx context.Context) []report.Problem {
 		}
 	}
 	if !u.cfg.Pipeline.Ready() {
-		list = append(list, report.Problem{Text: "No configuration is loaded yet."})
+		list = append(list, fleet.Problem{Text: "No configuration is loaded yet."})
 	}
 	return sortProblems(list)
 }
@@ -47,8 +47,8 @@ func isUnhealthy(c pipeline.ComponentState) bool {
 
 // sortProblems returns a copy of list, the worst first, in which each problem has a severity, a
 // cause and a runbook.
-func sortProblems(list []report.Problem) []report.Problem {
-	sorted := make([]report.Problem, len(list))
+func sortProblems(list []fleet.Problem) []fleet.Problem {
+	sorted := make([]fleet.Problem, len(list))
 	for i, p := range list {
 		p.Severity = cmp.Or(p.Severity, inferSeverity(p))
 		p.Cause = cmp.Or(p.Cause, p.Text)
@@ -56,42 +56,42 @@ func sortProblems(list []report.Problem) []report.Problem {
 		sorted[i] = p
 	}
 
-	slices.SortStableFunc(sorted, func(a, b report.Problem) int { return rankSeverity(a.Severity) - rankSeverity(b.Severity) })
+	slices.SortStableFunc(sorted, func(a, b fleet.Problem) int { return rankSeverity(a.Severity) - rankSeverity(b.Severity) })
 	return sorted
 }
 
 // inferSeverity returns the severity of a problem that states none.
-func inferSeverity(p report.Problem) report.Severity {
+func inferSeverity(p fleet.Problem) fleet.Severity {
 	switch {
 	case p.IsLoss:
-		return report.SeverityLost
-	case p.About == report.AboutDelivery:
-		return report.SeverityDelayed
+		return fleet.SeverityLost
+	case p.About == fleet.AboutDelivery:
+		return fleet.SeverityDelayed
 	}
-	return report.SeverityWarning
+	return fleet.SeverityWarning
 }
 
 // rankSeverity is lower for a worse severity.
-func rankSeverity(s report.Severity) int {
+func rankSeverity(s fleet.Severity) int {
 	switch s {
-	case report.SeverityLost:
+	case fleet.SeverityLost:
 		return 0
-	case report.SeverityDelayed:
+	case fleet.SeverityDelayed:
 		return 1
 	}
 	return 2
 }
 
 // findProblemPath returns the path of the page with the details of a problem that is not about targets.
-func findProblemPath(p report.Problem) string {
+func findProblemPath(p fleet.Problem) string {
 	switch {
 	case p.Code == condition.ReadingBehind:
 		return "/logs"
-	case p.About == report.AboutDelivery:
+	case p.About == fleet.AboutDelivery:
 		return "/delivery"
-	case p.About == report.AboutComponent:
+	case p.About == fleet.AboutComponent:
 		return "/component/" + p.Component
-	case p.About == report.AboutCluster:
+	case p.About == fleet.AboutCluster:
 		return "/clustering"
 	}
 	return "/"
@@ -100,34 +100,34 @@ func findProblemPath(p report.Problem) string {
 // A problemList holds problems, the worst first.
 type problemList struct {
 	Count int
-	First []report.Problem // may be folded and truncated
-	More  int              // the number of omitted rows
+	First []fleet.Problem // may be folded and truncated
+	More  int             // the number of omitted rows
 }
 
 // newProblemList returns a list that shows at most limit problems.
-func newProblemList(all []report.Problem, limit int) problemList {
-	rows := report.FoldProblems(all)
+func newProblemList(all []fleet.Problem, limit int) problemList {
+	rows := fleet.FoldProblems(all)
 	shown := min(len(rows), limit)
 	return problemList{Count: len(all), First: rows[:shown], More: len(rows) - shown}
 }
 
 // Severity returns the worst severity. The list must not be empty.
-func (l problemList) Severity() report.Severity { return l.First[0].Severity }
+func (l problemList) Severity() fleet.Severity { return l.First[0].Severity }
 
 // Effect describes what the worst problem does to the data. The list must not be empty.
 func (l problemList) Effect() string {
 	switch l.Severity() {
-	case report.SeverityLost:
+	case fleet.SeverityLost:
 		return "Data is being lost."
-	case report.SeverityDelayed:
+	case fleet.SeverityDelayed:
 		return "Data is waiting to be delivered."
 	}
 	return "The fleet needs attention."
 }
 
 // indexProblems returns the worst problem of each component.
-func indexProblems(sorted []report.Problem) map[string]report.Problem {
-	worst := map[string]report.Problem{}
+func indexProblems(sorted []fleet.Problem) map[string]fleet.Problem {
+	worst := map[string]fleet.Problem{}
 	for _, p := range slices.Backward(sorted) {
 		worst[p.Component] = p
 	}
@@ -135,8 +135,8 @@ func indexProblems(sorted []report.Problem) map[string]report.Problem {
 }
 
 // indexNestedProblems is like indexProblems, but a module also has the problems of its components.
-func indexNestedProblems(sorted []report.Problem) map[string]report.Problem {
-	worst := map[string]report.Problem{}
+func indexNestedProblems(sorted []fleet.Problem) map[string]fleet.Problem {
+	worst := map[string]fleet.Problem{}
 	for _, p := range slices.Backward(sorted) {
 		for id := p.Component; id != ""; id = id[:max(0, strings.LastIndexByte(id, '/'))] {
 			worst[id] = p
@@ -147,7 +147,7 @@ func indexNestedProblems(sorted []report.Problem) map[string]report.Problem {
 
 // markProblems returns a copy of all in which each component with a problem is unhealthy, and has
 // the cause as its message.
-func markProblems(all []pipeline.ComponentState, worst map[string]report.Problem) []pipeline.ComponentState {
+func markProblems(all []pipeline.ComponentState, worst map[string]fleet.Problem) []pipeline.ComponentState {
 	marked := slices.Clone(all)
 	for i, c := range marked {
 		if p, ok := worst[c.ID]; ok {
@@ -161,8 +161,8 @@ func markProblems(all []pipeline.ComponentState, worst map[string]report.Problem
 
 // indexNodeSeverities returns the worst severity of the problems that concern each node itself, and
 // not one of its components.
-func indexNodeSeverities(problems []report.Problem) map[string]report.Severity {
-	worst := map[string]report.Severity{}
+func indexNodeSeverities(problems []fleet.Problem) map[string]fleet.Severity {
+	worst := map[string]fleet.Severity{}
 	for _, p := range slices.Backward(sortProblems(problems)) {
 		worst[p.Endpoint] = p.Severity // it may name an absent node
 		if p.Component == "" {
@@ -175,13 +175,13 @@ func indexNodeSeverities(problems []report.Problem) map[string]report.Severity {
 }
 
 // listNotes returns the notes of the fleet. They have no runbook if f has only their texts.
-func listNotes(f report.Fleet) (list []report.Problem) {
+func listNotes(f fleet.Status) (list []fleet.Problem) {
 	if len(f.NoteDetails) > 0 {
 		return f.NoteDetails
 	}
 
 	for _, text := range f.ListNotes() {
-		list = append(list, report.Problem{Text: text})
+		list = append(list, fleet.Problem{Text: text})
 	}
 	return list
 }

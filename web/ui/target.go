@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -64,7 +65,7 @@ func capitalise(text string) string {
 }
 
 // describeTarget returns the page about a target of the fleet f.
-func describeTarget(d report.Detail, f report.Fleet) targetPage {
+func describeTarget(d report.Detail, f fleet.Status) targetPage {
 	page := targetPage{
 		Placement: d.Placement,
 		Self:      d.Owner == f.Asked,

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -29,10 +30,10 @@ type targetsPage struct {
 	Counts     []countLink // by health, after the other filters
 	NoLabel    string      // labels in the search that no target has
 	Pager      pager
-	Silent     []report.Silent
-	Fault      string           // why the search is invalid
-	Unwell     []report.Problem // discovery and scrape problems, due to which targets may be missing
-	Droppers   []string         // components whose rules may drop targets
+	Silent     []fleet.Silent
+	Fault      string          // why the search is invalid
+	Unwell     []fleet.Problem // discovery and scrape problems, due to which targets may be missing
+	Droppers   []string        // components whose rules may drop targets
 	Dropped    droppedMatches
 }
 
@@ -95,7 +96,7 @@ func targetsQuery(l pageURL) report.Query {
 }
 
 // listTargets builds the page from the query result. The filter options come from f.
-func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
+func listTargets(l pageURL, f fleet.Status, found report.Page) targetsPage {
 	page := targetsPage{
 		Link:   l,
 		Search: cmp.Or(l.Get("q"), l.Get("l")),
@@ -139,7 +140,7 @@ func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 }
 
 // countLinks returns how many targets are up, down and not scraped yet.
-func countLinks(l pageURL, c report.Counts) []countLink {
+func countLinks(l pageURL, c fleet.Counts) []countLink {
 	states := []struct {
 		n                  int
 		health, text, tone string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -18,7 +19,7 @@ const (
 
 // A jobGroup is a job with the counts of all its matching targets, and its rows on one page.
 type jobGroup struct {
-	report.Counts
+	fleet.Counts
 	Name string
 	URL  string // of the list of its targets
 	Rows []targetRow
@@ -31,7 +32,7 @@ func (g jobGroup) Total() int { return g.Up + g.Down + g.Unknown }
 func (g jobGroup) Percent(n int) string { return formatBarWidth(int64(n), int64(g.Total())) }
 
 // groupByJob sets the jobs of the page. Groups are in the order of their first rows.
-func (p *targetsPage) groupByJob(f report.Fleet, found report.Page) {
+func (p *targetsPage) groupByJob(f fleet.Status, found report.Page) {
 	newGroup := func(job string) jobGroup {
 		link := p.Link.With("q", "{job="+strconv.Quote(job)+"}", "l", "")
 		return jobGroup{Counts: found.Jobs[job], Name: job, URL: link}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/try/rules"
@@ -43,11 +44,11 @@ type Config struct {
 
 // A Fleet provides the state of all nodes. It is implemented by *report.Reporter.
 type Fleet interface {
-	Fleet(ctx context.Context) report.Fleet
-	Problems(ctx context.Context) []report.Problem
+	Fleet(ctx context.Context) fleet.Status
+	Problems(ctx context.Context) []fleet.Problem
 	Targets(ctx context.Context, q report.Query) (report.Page, error)
 	Detail(ctx context.Context, component string, key owner.Key) (report.Detail, error)
-	Events(ctx context.Context) []report.Event
+	Events(ctx context.Context) []fleet.Event
 	Histories(ctx context.Context, node string) ([]report.History, error)
 	Logs(ctx context.Context, q report.LogQuery) (report.LogPage, error)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // handoverTime is how long after its leave a node may have a backlog that no peer reports: it stops
@@ -17,7 +17,7 @@ const handoverTime = 15 * time.Second
 
 // findAwaited returns what a deployment must wait for, or "" if it may continue. The text has no
 // times or rates, so that it changes only with the state of the fleet.
-func (c criteria) findAwaited(f report.Fleet) string {
+func (c criteria) findAwaited(f fleet.Status) string {
 	j := c.judge(f)
 	return cmp.Or(
 		c.awaitMembers(f, j),
@@ -31,17 +31,17 @@ func (c criteria) findAwaited(f report.Fleet) string {
 
 // toleratesNode reports whether a tolerated problem of the cluster names the node.
 func (j judgement) toleratesNode(name string) bool {
-	return j.tolerates(func(p report.Problem) bool {
-		return p.About == report.AboutCluster && slices.Contains(p.Nodes.Names(), name)
+	return j.tolerates(func(p fleet.Problem) bool {
+		return p.About == fleet.AboutCluster && slices.Contains(p.Nodes.Names(), name)
 	})
 }
 
 // wasSilent reports whether a node did not respond in the baseline either, like any node of Alloy.
 func (c criteria) wasSilent(name string) bool {
-	return c.baseline != nil && slices.ContainsFunc(c.baseline.Silent, func(s report.Silent) bool { return s.Name == name })
+	return c.baseline != nil && slices.ContainsFunc(c.baseline.Silent, func(s fleet.Silent) bool { return s.Name == name })
 }
 
-func (c criteria) awaitMembers(f report.Fleet, j judgement) string {
+func (c criteria) awaitMembers(f fleet.Status, j judgement) string {
 	var silent []string
 	for _, s := range f.Silent {
 		if !c.wasSilent(s.Name) {
@@ -49,7 +49,7 @@ func (c criteria) awaitMembers(f report.Fleet, j judgement) string {
 		}
 	}
 
-	changing := selectNames(f.Nodes, func(n report.Node) bool {
+	changing := selectNames(f.Nodes, func(n fleet.Node) bool {
 		isStuck := n.Stage == "aside" || n.Stage == "fenced"
 		return n.Stage != "serving" && !(isStuck && j.toleratesNode(n.Name))
 	})
@@ -69,8 +69,8 @@ func (c criteria) awaitMembers(f report.Fleet, j judgement) string {
 	return ""
 }
 
-func (c criteria) awaitConfiguration(f report.Fleet) string {
-	unloaded := selectNames(f.Nodes, func(n report.Node) bool { return n.Config.Err != "" || n.Config.Loaded.IsZero() })
+func (c criteria) awaitConfiguration(f fleet.Status) string {
+	unloaded := selectNames(f.Nodes, func(n fleet.Node) bool { return n.Config.Err != "" || n.Config.Loaded.IsZero() })
 	if len(unloaded) > 0 {
 		return humanize.List(unloaded) + " to load a valid configuration"
 	}
@@ -79,22 +79,22 @@ func (c criteria) awaitConfiguration(f report.Fleet) string {
 	}
 
 	// A node that had its own configuration before the change may keep one.
-	nodes := slices.DeleteFunc(slices.Clone(f.Nodes), func(n report.Node) bool {
+	nodes := slices.DeleteFunc(slices.Clone(f.Nodes), func(n fleet.Node) bool {
 		return c.baseline != nil && hasDrifted(c.baseline.Drift, n.Name)
 	})
 	if len(nodes) == 0 {
 		return ""
 	}
 
-	newest := slices.MaxFunc(nodes, func(a, b report.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
+	newest := slices.MaxFunc(nodes, func(a, b fleet.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
 	return awaitHash(nodes, newest.Config.Hash)
 }
 
-func (c criteria) awaitExpectedConfig(f report.Fleet) string { return awaitHash(f.Nodes, c.config) }
+func (c criteria) awaitExpectedConfig(f fleet.Status) string { return awaitHash(f.Nodes, c.config) }
 
 // awaitHash waits until the hash of each node's configuration begins with prefix.
-func awaitHash(nodes []report.Node, prefix string) string {
-	others := selectNames(nodes, func(n report.Node) bool { return !strings.HasPrefix(n.Config.Hash, prefix) })
+func awaitHash(nodes []fleet.Node, prefix string) string {
+	others := selectNames(nodes, func(n fleet.Node) bool { return !strings.HasPrefix(n.Config.Hash, prefix) })
 	if len(others) == 0 {
 		return ""
 	}
@@ -109,7 +109,7 @@ func awaitProblems(j judgement) string {
 
 	var subjects []string
 	for _, p := range problems {
-		subjects = append(subjects, cmp.Or(p.Component, p.App, p.Job, p.About, report.AboutCluster))
+		subjects = append(subjects, cmp.Or(p.Component, p.App, p.Job, p.About, fleet.AboutCluster))
 	}
 
 	slices.Sort(subjects)
@@ -117,8 +117,8 @@ func awaitProblems(j judgement) string {
 }
 
 // awaitJudgement waits while the absence of problems says little, because a change is too recent.
-func awaitJudgement(f report.Fleet, settle time.Duration) string {
-	isRecent := func(n report.Node) bool { return min(f.At.Sub(n.From), f.At.Sub(n.Config.Loaded)) < settle }
+func awaitJudgement(f fleet.Status, settle time.Duration) string {
+	isRecent := func(n fleet.Node) bool { return min(f.At.Sub(n.From), f.At.Sub(n.Config.Loaded)) < settle }
 	if settle > 0 && slices.ContainsFunc(f.Nodes, isRecent) {
 		return fmt.Sprintf("%s to pass since the last start or reload", settle)
 	}
@@ -129,7 +129,7 @@ func awaitJudgement(f report.Fleet, settle time.Duration) string {
 }
 
 // awaitData waits for components that are about to have a problem, unless data flows again.
-func awaitData(f report.Fleet, j judgement) string {
+func awaitData(f fleet.Status, j judgement) string {
 	ids := f.ListSuspectedDeadEnds()
 	awaitEndpoint := func(id, url string) {
 		if !j.toleratesEndpoint(id, url) {
@@ -138,7 +138,7 @@ func awaitData(f report.Fleet, j judgement) string {
 	}
 
 	for _, b := range f.Backlogs {
-		isProblem := b.State == report.BacklogStranded || b.State == report.BacklogLost || b.State == report.BacklogAbandoned
+		isProblem := b.State == fleet.BacklogStranded || b.State == fleet.BacklogLost || b.State == fleet.BacklogAbandoned
 		if !isProblem { // problems have been judged already
 			awaitEndpoint(b.Component, b.URL)
 		}
@@ -167,8 +167,8 @@ func awaitData(f report.Fleet, j judgement) string {
 
 // toleratesEndpoint reports whether a tolerated problem is about the delivery of a writer to a URL.
 func (j judgement) toleratesEndpoint(id, url string) bool {
-	return j.tolerates(func(p report.Problem) bool {
-		return p.About == report.AboutDelivery && p.Component == id && p.Endpoint == url
+	return j.tolerates(func(p fleet.Problem) bool {
+		return p.About == fleet.AboutDelivery && p.Component == id && p.Endpoint == url
 	})
 }
 
@@ -181,7 +181,7 @@ func awaitRates(j judgement) string {
 }
 
 // selectNames returns the names of the nodes that match.
-func selectNames(nodes []report.Node, matches func(report.Node) bool) (names []string) {
+func selectNames(nodes []fleet.Node, matches func(fleet.Node) bool) (names []string) {
 	for _, n := range nodes {
 		if matches(n) {
 			names = append(names, n.Name)

@@ -4,11 +4,11 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // showBacklogs shows the backlogs that are lost, stranded, held, relayed, waiting, rejected or abandoned.
-func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
+func showBacklogs(p printer, now time.Time, backlogs []fleet.Backlog) {
 	if len(backlogs) == 0 {
 		return
 	}
@@ -26,12 +26,12 @@ func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 		row := newRow(b.Node, b.DescribeState(), b.FormatItems(), humanize.Bytes(b.Bytes), formatDuration(b.Lag),
 			b.Component, b.URL)
 		switch b.State {
-		case report.BacklogLost, report.BacklogStranded:
+		case fleet.BacklogLost, fleet.BacklogStranded:
 			row[1] = cell{row[1].text + ", seen " + formatAgo(now, b.Seen), bad}
-		case report.BacklogAbandoned:
+		case fleet.BacklogAbandoned:
 			row[1] = cell{row[1].text, bad}
 			row[6].text = "-"
-		case report.BacklogRejected:
+		case fleet.BacklogRejected:
 			row[3].text = "-"
 		}
 		t.addRow(row...)

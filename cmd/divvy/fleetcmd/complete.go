@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -27,12 +28,12 @@ func completeValues(cmd *cobra.Command, flag string, values []string) {
 }
 
 // completeFromFleet completes a flag with values from the status of the fleet's nodes.
-func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf func(report.Node) []string) {
+func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf func(fleet.Node) []string) {
 	registerCompletion(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
 		defer cancel()
 
-		var f report.Fleet
+		var f fleet.Status
 		if _, err := s.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -75,10 +76,10 @@ func registerCompletion(cmd *cobra.Command, flag string, f cobra.CompletionFunc)
 }
 
 // nameOf returns the values of --owner that a node adds.
-func nameOf(n report.Node) []string { return []string{n.Name} }
+func nameOf(n fleet.Node) []string { return []string{n.Name} }
 
 // componentsOf returns the values of --component that a node adds.
-func componentsOf(n report.Node) []string {
+func componentsOf(n fleet.Node) []string {
 	var ids []string
 	for _, d := range n.Targets {
 		ids = append(ids, d.Component)

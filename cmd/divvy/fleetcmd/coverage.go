@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // newCoverage returns divvy fleet coverage.
@@ -25,14 +25,14 @@ func newCoverage(s *session) *cobra.Command {
 		Args:    requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.json {
-				isHealthy := func(_ printer, _ apiResponse, list []report.Coverage) bool {
+				isHealthy := func(_ printer, _ apiResponse, list []fleet.Coverage) bool {
 					return !slices.ContainsFunc(list, isFaulty)
 				}
 				return fetchAndShow(cmd.Context(), s, apiRequest{path: "coverage"}, isHealthy)
 			}
 
 			// The status includes the coverage, and also lists unresponsive nodes.
-			show := func(p printer, resp apiResponse, f report.Fleet) bool {
+			show := func(p printer, resp apiResponse, f fleet.Status) bool {
 				healthy := showCoverage(p, resp, f)
 				newPrinter(s.Err, s.Getenv).warnProblems(f)
 				return healthy
@@ -44,19 +44,19 @@ func newCoverage(s *session) *cobra.Command {
 
 // isUncovered reports whether some target of a component does not have exactly one
 // owner.
-func isUncovered(c report.Coverage) bool { return c.Unowned+c.Multiple+c.UnlistedHosts > 0 }
+func isUncovered(c fleet.Coverage) bool { return c.Unowned+c.Multiple+c.UnlistedHosts > 0 }
 
 // isFaulty reports whether some target of a component does not have exactly one
 // owner, or will not with the next change.
-func isFaulty(c report.Coverage) bool {
+func isFaulty(c fleet.Coverage) bool {
 	return isUncovered(c) || len(c.Disagree) > 0 || len(c.Faults) > 0
 }
 
 // isBelowQuorum reports whether the cluster has too few members to scrape shared targets.
-func isBelowQuorum(f report.Fleet) bool { return f.Quorum.Needed > 1 && !f.Quorum.Admits }
+func isBelowQuorum(f fleet.Status) bool { return f.Quorum.Needed > 1 && !f.Quorum.Admits }
 
 // describeCoverage summarises a coverage without faults.
-func describeCoverage(f report.Fleet) string {
+func describeCoverage(f fleet.Status) string {
 	shared := countSharedTargets(f)
 	switch {
 	case isUncompared(f):
@@ -70,7 +70,7 @@ func describeCoverage(f report.Fleet) string {
 }
 
 // showCoverage shows the coverage of each component and its faults.
-func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
+func showCoverage(p printer, resp apiResponse, f fleet.Status) (healthy bool) {
 	p.warnSilent(f.Silent)
 
 	faulty := slices.ContainsFunc(f.Coverage, isFaulty)
@@ -98,7 +98,7 @@ func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 }
 
 // coverageTable returns a row for each component.
-func coverageTable(now time.Time, coverage []report.Coverage) *table {
+func coverageTable(now time.Time, coverage []fleet.Coverage) *table {
 	t := &table{columns: []column{
 		{title: "COMPONENT", minWidth: 12, keepTail: true},
 		{title: "TARGETS", right: true},
@@ -130,7 +130,7 @@ func coverageTable(now time.Time, coverage []report.Coverage) *table {
 }
 
 // showFaults lists the targets of a component that have an ownership fault.
-func (p printer) showFaults(c report.Coverage) {
+func (p printer) showFaults(c fleet.Coverage) {
 	if len(c.Faults) == 0 {
 		return
 	}

@@ -12,30 +12,30 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/statusdiff"
 )
 
 // criteria are the requirements of divvy fleet status for a fleet. With the zero value, any problem
 // fails.
 type criteria struct {
-	baseline *report.Fleet   // nil: all problems are new
-	lowest   report.Severity // that fails; empty: a warning
-	config   string          // start of the hash that all nodes must run
-	removed  []string        // jobs and components that may vanish
-	settle   time.Duration   // for which each node must have served with its configuration
+	baseline *fleet.Status  // nil: all problems are new
+	lowest   fleet.Severity // that fails; empty: a warning
+	config   string         // start of the hash that all nodes must run
+	removed  []string       // jobs and components that may vanish
+	settle   time.Duration  // for which each node must have served with its configuration
 }
 
 // A judgement divides the problems and notes of a fleet by the criteria.
 type judgement struct {
-	failing []report.Problem
-	minor   []report.Problem // new, but below the lowest severity
-	known   []report.Problem // from the baseline
-	pending []string         // components whose rates cannot be compared with it yet
+	failing []fleet.Problem
+	minor   []fleet.Problem // new, but below the lowest severity
+	known   []fleet.Problem // from the baseline
+	pending []string        // components whose rates cannot be compared with it yet
 }
 
 // judge returns the judgement of a status.
-func (c criteria) judge(f report.Fleet) (j judgement) {
+func (c criteria) judge(f fleet.Status) (j judgement) {
 	f.Problems = listProblems(f)
 	result := statusdiff.Result{New: slices.Concat(f.Problems, f.NoteDetails)}
 	if c.baseline != nil {
@@ -45,7 +45,7 @@ func (c criteria) judge(f report.Fleet) (j judgement) {
 	j.known = result.Known
 	j.pending = result.Pending
 	for _, p := range result.New {
-		if statusdiff.IsAtLeast(p.Severity, cmp.Or(c.lowest, report.SeverityWarning)) {
+		if statusdiff.IsAtLeast(p.Severity, cmp.Or(c.lowest, fleet.SeverityWarning)) {
 			j.failing = append(j.failing, p)
 		} else {
 			j.minor = append(j.minor, p)
@@ -55,12 +55,12 @@ func (c criteria) judge(f report.Fleet) (j judgement) {
 }
 
 // tolerates reports whether a matching problem is listed, and does not fail.
-func (j judgement) tolerates(matches func(report.Problem) bool) bool {
+func (j judgement) tolerates(matches func(fleet.Problem) bool) bool {
 	return slices.ContainsFunc(omitNotes(slices.Concat(j.known, j.minor)), matches)
 }
 
-func omitNotes(list []report.Problem) []report.Problem {
-	return slices.DeleteFunc(slices.Clone(list), func(p report.Problem) bool { return p.Severity == report.SeverityNote })
+func omitNotes(list []fleet.Problem) []fleet.Problem {
+	return slices.DeleteFunc(slices.Clone(list), func(p fleet.Problem) bool { return p.Severity == fleet.SeverityNote })
 }
 
 // criteriaFlags are the flags from which criteria are loaded.
@@ -108,7 +108,7 @@ func (s *session) resolveConfigHash(value string) (string, error) {
 }
 
 // readBaseline reads a file, or stdin if the path is "-".
-func readBaseline(path string, stdin io.Reader) (*report.Fleet, error) {
+func readBaseline(path string, stdin io.Reader) (*fleet.Status, error) {
 	read := func() ([]byte, error) { return os.ReadFile(path) }
 	if path == "-" {
 		read = func() ([]byte, error) { return io.ReadAll(stdin) }
@@ -125,12 +125,12 @@ func readBaseline(path string, stdin io.Reader) (*report.Fleet, error) {
 }
 
 // describeBlindSpot returns the part of a fleet that cannot be compared with the baseline, or "".
-func (c criteria) describeBlindSpot(f report.Fleet) string {
+func (c criteria) describeBlindSpot(f fleet.Status) string {
 	if c.baseline == nil {
 		return ""
 	}
 
-	isRejection := func(p report.Problem) bool { return p.Code == condition.ReceiverRejects }
+	isRejection := func(p fleet.Problem) bool { return p.Code == condition.ReceiverRejects }
 	uncompared := statusdiff.ListUncompared(c.baseline)
 	switch {
 	case c.baseline.Cluster != f.Cluster:

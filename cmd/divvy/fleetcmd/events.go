@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // pollInterval is the time between requests with --follow.
@@ -115,7 +115,7 @@ func eventColumns() []column {
 }
 
 // eventRow returns the row of an event.
-func eventRow(now time.Time, e report.Event) []cell {
+func eventRow(now time.Time, e fleet.Event) []cell {
 	row := newRow(humanize.Clock(now, e.At), formatAgo(now, e.At), e.Node, e.Kind, formatMoved(e.Moved), e.Text)
 	switch e.Kind {
 	case "died", "conflict", "refused", "fenced", "problem":
@@ -189,7 +189,7 @@ type eventList []rawEvent
 
 // A rawEvent is an event with its original JSON.
 type rawEvent struct {
-	report.Event
+	fleet.Event
 	raw json.RawMessage
 }
 

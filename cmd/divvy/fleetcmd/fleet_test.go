@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/testkit/script"
 )
@@ -67,11 +68,11 @@ func TestStoredResponsesMatchTheAPI(t *testing.T) {
 			}
 		}
 	}
-	f("status", new(report.Fleet))
+	f("status", new(fleet.Status))
 	f("targets", new(report.Page))
 	f("owner", new(report.Page))
-	f("coverage", new([]report.Coverage))
-	f("events", new([]report.Event))
+	f("coverage", new([]fleet.Coverage))
+	f("events", new([]fleet.Event))
 	f("logs", new(report.LogPage))
 	f("volume", new(report.Volume))
 }
@@ -92,7 +93,7 @@ func FuzzResponseIsPrintedOrRejected(f *testing.F) {
 	p := printer{w: io.Discard, columns: 80, colours: true}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		resp := apiResponse{body: text, at: now}
-		var fleet report.Fleet
+		var fleet fleet.Status
 		if json.Unmarshal(text, &fleet) == nil {
 			criteria{}.showStatus(p, observation{resp: resp, fleet: fleet}, "")
 			showCoverage(p, resp, fleet)

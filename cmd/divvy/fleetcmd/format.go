@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // formatAgo returns the age of a past event, such as "3m ago"; "-" for the zero time. A time after
@@ -82,7 +82,7 @@ func shortHash(hash string) string { return hash[:min(len(hash), 8)] }
 
 // warnSilent names the nodes that did not respond, so that partial results are not mistaken for
 // complete ones.
-func (p printer) warnSilent(silent []report.Silent) {
+func (p printer) warnSilent(silent []fleet.Silent) {
 	for _, s := range silent {
 		where := s.Name
 		if s.Addr != "" {

@@ -15,13 +15,13 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // listProblems returns the problems of a fleet. It adds the one about outdated nodes, which a node
 // does not report if it runs 0.6.0 or is outdated itself.
-func listProblems(f report.Fleet) []report.Problem {
-	isOutdated := func(p report.Problem) bool { return p.Code == condition.NodeOutdated }
+func listProblems(f fleet.Status) []fleet.Problem {
+	isOutdated := func(p fleet.Problem) bool { return p.Code == condition.NodeOutdated }
 	if slices.ContainsFunc(f.Problems, isOutdated) {
 		return f.Problems
 	}
@@ -29,8 +29,8 @@ func listProblems(f report.Fleet) []report.Problem {
 }
 
 // showProblems prints a row for each problem.
-func (p printer) showProblems(now time.Time, problems []report.Problem) {
-	problems = report.FoldProblems(problems)
+func (p printer) showProblems(now time.Time, problems []fleet.Problem) {
+	problems = fleet.FoldProblems(problems)
 	if p.columns == 0 {
 		problemTable(now, problems).write(p)
 		return
@@ -42,7 +42,7 @@ func (p printer) showProblems(now time.Time, problems []report.Problem) {
 }
 
 // problemTable returns one line for each problem. It has the whole sentence, for grep.
-func problemTable(now time.Time, problems []report.Problem) *table {
+func problemTable(now time.Time, problems []fleet.Problem) *table {
 	t := &table{columns: []column{
 		{title: "SEVERITY"},
 		{title: "COMPONENT"},
@@ -65,7 +65,7 @@ func problemTable(now time.Time, problems []report.Problem) *table {
 }
 
 // showWrappedProblem prints a problem within the width of the terminal.
-func (p printer) showWrappedProblem(now time.Time, problem report.Problem) {
+func (p printer) showWrappedProblem(now time.Time, problem fleet.Problem) {
 	severity := cmp.Or(string(problem.Severity), "problem")
 	cause := problem.Text
 	if problem.Cause != "" {
@@ -87,7 +87,7 @@ func (p printer) showWrappedProblem(now time.Time, problem report.Problem) {
 }
 
 // runbookCommand returns the command that prints the runbook of a problem, or "".
-func runbookCommand(problem report.Problem) string {
+func runbookCommand(problem fleet.Problem) string {
 	if problem.Runbook == "" {
 		return ""
 	}
@@ -117,7 +117,7 @@ func (p printer) printWrapped(style textStyle, prefix, text string) {
 }
 
 // warnProblems prints the number of the fleet's problems, if it has any.
-func (p printer) warnProblems(f report.Fleet) {
+func (p printer) warnProblems(f fleet.Status) {
 	if n := len(listProblems(f)); n > 0 {
 		p.printStyled(bad, "the fleet has %s; run divvy fleet status", formatCount(n, "problem"))
 	}
@@ -127,13 +127,13 @@ func (p printer) warnProblems(f report.Fleet) {
 const statusTimeout = 3 * time.Second
 
 // fetchStatusOrEmpty returns the status for a command that can do without it.
-func (s *session) fetchStatusOrEmpty(ctx context.Context) report.Fleet {
+func (s *session) fetchStatusOrEmpty(ctx context.Context) fleet.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 
-	var f report.Fleet
+	var f fleet.Status
 	if _, err := s.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
-		return report.Fleet{}
+		return fleet.Status{}
 	}
 	return f
 }

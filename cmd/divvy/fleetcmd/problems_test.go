@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -22,14 +22,14 @@ func checkPrinted(t *testing.T, columns int, show func(printer), lines ...string
 
 func TestStatusShowsProblemsAndDeadNodes(t *testing.T) {
 	f := newSettledFleet()
-	f.Nodes[0].Events = []report.Event{{At: now.Add(-time.Minute), Node: "c", Kind: "died"}}
-	f.Problems = []report.Problem{{
+	f.Nodes[0].Events = []fleet.Event{{At: now.Add(-time.Minute), Node: "c", Kind: "died"}}
+	f.Problems = []fleet.Problem{{
 		Text:      "a and b: loki.write.out gets 401",
-		Severity:  report.SeverityDelayed,
+		Severity:  fleet.SeverityDelayed,
 		Component: "loki.write.out",
 		Cause:     "the receiver responds with 401 Unauthorized: the token has expired",
 		Since:     now.Add(time.Minute), // by a clock that is ahead
-		Nodes:     report.NewNodeSet("a", "b"),
+		Nodes:     fleet.NewNodeSet("a", "b"),
 		Runbook:   "runbooks#x",
 	}}
 	show := func(p printer) { criteria{}.showStatus(p, observation{resp: apiResponse{at: now}, fleet: f}, "") }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -96,7 +96,7 @@ func checkRules(f volume.Family, rules []proposedRule, set *queries.Set) ([]prop
 }
 
 // showProposals prints the table of rules, and the rules to paste. set may be nil.
-func showProposals(p printer, silent []report.Silent, byFamily [][]proposedRule, set *queries.Set) {
+func showProposals(p printer, silent []fleet.Silent, byFamily [][]proposedRule, set *queries.Set) {
 	p.warnSilent(silent)
 	if set != nil {
 		showFiles(p, set.Files)

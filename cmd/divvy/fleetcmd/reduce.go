@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
 	"github.com/divvy-collector/divvy/deploy/mixin"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -101,7 +102,7 @@ func (s *session) writeReduction(ctx context.Context, largest apiRequest, result
 type surveyor struct {
 	client *apiClient
 	query  volume.SurveyQuery
-	silent []report.Silent // in any round
+	silent []fleet.Silent // in any round
 }
 
 func (s *surveyor) propose(ctx context.Context, set *queries.Set) (result reduce.Result, err error) {
@@ -163,11 +164,11 @@ func (s *surveyor) requestSurvey(ctx context.Context, removals []volume.Removal)
 
 	var response struct {
 		Survey volume.Survey
-		Silent []report.Silent
+		Silent []fleet.Silent
 	}
 	_, err = s.client.getJSON(ctx, apiRequest{path: "volume-survey", body: body}, &response)
 	for _, node := range response.Silent {
-		if !slices.ContainsFunc(s.silent, func(other report.Silent) bool { return other.Name == node.Name }) {
+		if !slices.ContainsFunc(s.silent, func(other fleet.Silent) bool { return other.Name == node.Name }) {
 			s.silent = append(s.silent, node)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/try/queries"
 	"github.com/divvy-collector/divvy/try/reduce"
 )
@@ -20,7 +20,7 @@ type reductionView struct {
 	limit int // of the rules in the table
 }
 
-func (v reductionView) show(silent []report.Silent, set *queries.Set, output rulesFile) {
+func (v reductionView) show(silent []fleet.Silent, set *queries.Set, output rulesFile) {
 	v.showTotals()
 	v.warnSilent(silent)
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/autoscale"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/simulate"
@@ -130,7 +131,7 @@ func (sc *simulateCommand) readTargets() ([]simulate.Target, error) {
 // fetchNodes adds the participants of the running fleet, their loans and the locality to cfg. It
 // fails if a node does not respond, because that node may or may not be a participant.
 func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config) error {
-	var f report.Fleet
+	var f fleet.Status
 	if _, err := sc.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 		return fmt.Errorf("%w; or give --nodes", err)
 	}
@@ -139,12 +140,12 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 		return fmt.Errorf("%s gives no answer (%s): the list of nodes is incomplete; give --nodes", s.Name, s.Reason)
 	}
 
-	serving := slices.DeleteFunc(f.Nodes, func(n report.Node) bool { return n.State != "participant" })
+	serving := slices.DeleteFunc(f.Nodes, func(n fleet.Node) bool { return n.State != "participant" })
 	if len(serving) == 0 {
 		return errors.New("no node of the running fleet takes part; give --nodes")
 	}
 
-	compareCapacities := func(a, b report.Node) int { return cmp.Compare(a.Load.Capacity, b.Load.Capacity) }
+	compareCapacities := func(a, b fleet.Node) int { return cmp.Compare(a.Load.Capacity, b.Load.Capacity) }
 	smallest := slices.MinFunc(serving, compareCapacities).Load.Capacity
 	for _, n := range serving {
 		node := simulate.Node{Name: n.Name, Zone: n.Zone, Host: n.Host}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -49,7 +49,7 @@ func newStatus(s *session) *cobra.Command {
 		"with --wait, the `duration` that must have passed since the last start or reload of any node")
 	fs.StringVar(&flags.baseline, "baseline", "",
 		"fail only for what is new or worse than in this `file`, the earlier output of --json; - reads standard input")
-	fs.StringVar(&flags.failOn, "fail-on", string(report.SeverityWarning),
+	fs.StringVar(&flags.failOn, "fail-on", string(fleet.SeverityWarning),
 		"the lowest `severity` that fails: note, warning, delayed or lost")
 	fs.StringVar(&flags.config, "expect-config", "",
 		"the `configuration` that all nodes must run: its file or directory, or its SHA-256 hash")
@@ -102,7 +102,7 @@ func (c criteria) showVerdict(p printer, o observation, awaited string) {
 	j := c.judge(o.fleet)
 	minor := omitNotes(j.minor)
 	known := omitNotes(j.known)
-	showGroup := func(style textStyle, state string, list []report.Problem) {
+	showGroup := func(style textStyle, state string, list []fleet.Problem) {
 		if n := len(list); n > 0 {
 			p.printStyled(style, "%s %s %s:", formatCount(n, "thing"), humanize.Verb(n, "is", "are"), state)
 			p.showProblems(o.resp.at, list)
@@ -139,7 +139,7 @@ func isPermanent(err error) bool {
 }
 
 // showNodes shows the notes, the nodes, their backlogs and their zones.
-func showNodes(p printer, now time.Time, f report.Fleet) {
+func showNodes(p printer, now time.Time, f fleet.Status) {
 	for _, note := range f.ListNotes() {
 		p.printWrapped(plain, "note: ", note)
 	}
@@ -171,9 +171,9 @@ func showNodes(p printer, now time.Time, f report.Fleet) {
 }
 
 // absentRows returns the first cells of the rows of dead and silent nodes.
-func absentRows(now time.Time, f report.Fleet) (rows [][]cell) {
+func absentRows(now time.Time, f fleet.Status) (rows [][]cell) {
 	for _, death := range f.ListDeaths() {
-		if !slices.ContainsFunc(f.Silent, func(s report.Silent) bool { return s.Name == death.Node }) {
+		if !slices.ContainsFunc(f.Silent, func(s fleet.Silent) bool { return s.Name == death.Node }) {
 			rows = append(rows, []cell{{text: death.Node}, {"dead", bad}, {text: formatAgo(now, death.At)}})
 		}
 	}
@@ -189,7 +189,7 @@ func absentRows(now time.Time, f report.Fleet) (rows [][]cell) {
 }
 
 // summariseFleet counts the nodes of a healthy fleet, and the targets in their rows.
-func summariseFleet(f report.Fleet) string {
+func summariseFleet(f fleet.Status) string {
 	owned := 0
 	for _, n := range f.Nodes {
 		owned += n.Load.Owned
@@ -212,7 +212,7 @@ func summariseFleet(f report.Fleet) string {
 }
 
 // countSharedTargets returns the number of targets of the components with clustering.
-func countSharedTargets(f report.Fleet) (targets int) {
+func countSharedTargets(f fleet.Status) (targets int) {
 	for _, c := range f.Coverage {
 		if c.Clustered {
 			targets += c.Targets
@@ -222,17 +222,17 @@ func countSharedTargets(f report.Fleet) (targets int) {
 }
 
 // isUncompared reports whether nodes have shared targets that the coverage does not include yet.
-func isUncompared(f report.Fleet) bool {
+func isUncompared(f fleet.Status) bool {
 	return countSharedTargets(f) == 0 && slices.ContainsFunc(f.Nodes, hasClusteredTargets)
 }
 
-func hasClusteredTargets(n report.Node) bool {
-	return slices.ContainsFunc(n.Targets, func(d report.Digest) bool { return d.Clustered && d.Count > 0 })
+func hasClusteredTargets(n fleet.Node) bool {
+	return slices.ContainsFunc(n.Targets, func(d fleet.Digest) bool { return d.Clustered && d.Count > 0 })
 }
 
 // nodeRow returns the row of a node. Unusual values are highlighted, even if the verdict does not
 // list them.
-func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
+func nodeRow(now time.Time, n fleet.Node, drifts bool) []cell {
 	lag := maxLag(n)
 	ahead := computeSkew(n.Skew)
 	if n.ClockAhead != nil { // of two nodes, only they know which one is wrong
@@ -263,7 +263,7 @@ func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
 }
 
 // stageTime returns the effective time of the node's current stage.
-func stageTime(n report.Node) time.Time {
+func stageTime(n fleet.Node) time.Time {
 	switch {
 	case !n.Until.IsZero():
 		return n.Until
@@ -284,7 +284,7 @@ const (
 func hasLongDelay(e status.Endpoint) bool { return e.Delay() > longLag }
 
 // maxLag returns the greatest lag of a node's endpoints.
-func maxLag(n report.Node) (lag time.Duration) {
+func maxLag(n fleet.Node) (lag time.Duration) {
 	for _, q := range n.Queues {
 		lag = max(lag, q.Lag)
 	}
@@ -306,6 +306,6 @@ func computeSkew(others map[string]float64) time.Duration {
 }
 
 // hasDrifted reports whether a node runs another configuration than most.
-func hasDrifted(drift []report.Drift, name string) bool {
-	return slices.ContainsFunc(drift, func(d report.Drift) bool { return slices.Contains(d.Nodes, name) })
+func hasDrifted(drift []fleet.Drift, name string) bool {
+	return slices.ContainsFunc(drift, func(d fleet.Drift) bool { return slices.Contains(d.Nodes, name) })
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
@@ -15,7 +16,7 @@ import (
 type topView struct {
 	at         time.Time
 	balances   report.Balances
-	fleet      report.Fleet      // empty if the status is not known
+	fleet      fleet.Status      // empty if the status is not known
 	stepErrors map[string]string // the last error of a step, by component
 }
 
@@ -89,7 +90,7 @@ func (p printer) fitStep(name string) string {
 
 // findOutages returns the last response of a failing receiver, by writer. The counts do not show
 // it, because items that are retried have not failed.
-func findOutages(f report.Fleet) map[string]string {
+func findOutages(f fleet.Status) map[string]string {
 	outages := map[string]string{}
 	for _, n := range f.Nodes {
 		for _, q := range n.Queues {

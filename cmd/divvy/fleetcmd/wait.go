@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // gateInterval is the time between requests with --wait. A node caches the status for no longer, so
@@ -24,7 +24,7 @@ type gate struct {
 // An observation is the result of one request for the status.
 type observation struct {
 	resp  apiResponse
-	fleet report.Fleet
+	fleet fleet.Status
 	err   error
 }
 

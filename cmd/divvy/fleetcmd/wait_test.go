@@ -9,23 +9,23 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // newSettledFleet returns two nodes that have run the same configuration for an hour.
-func newSettledFleet() report.Fleet {
-	f := report.Fleet{At: now}
+func newSettledFleet() fleet.Status {
+	f := fleet.Status{At: now}
 	start := now.Add(-time.Hour)
 	for _, name := range []string{"a", "b"} {
-		config := report.Configuration{Hash: "old", Loaded: start}
-		f.Nodes = append(f.Nodes, report.Node{Name: name, Stage: "serving", From: start, Config: config, Jobs: []report.Job{}})
+		config := fleet.Configuration{Hash: "old", Loaded: start}
+		f.Nodes = append(f.Nodes, fleet.Node{Name: name, Stage: "serving", From: start, Config: config, Jobs: []fleet.Job{}})
 	}
 	return f
 }
 
 func TestGateWaitsForEachCondition(t *testing.T) {
-	f := func(want string, change func(f *report.Fleet, b *report.Node)) {
+	f := func(want string, change func(f *fleet.Status, b *fleet.Node)) {
 		t.Helper()
 		fleet := newSettledFleet()
 		change(&fleet, &fleet.Nodes[1])
@@ -35,38 +35,38 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 	}
 
 	const settling = "1m0s to pass since the last start or reload"
-	f("", func(*report.Fleet, *report.Node) {})
-	f("a node to report", func(f *report.Fleet, _ *report.Node) { f.Nodes = nil })
-	f("c to respond", func(f *report.Fleet, _ *report.Node) { f.Silent = []report.Silent{{Name: "c"}} })
-	f("the cluster to have 3 members", func(f *report.Fleet, _ *report.Node) { f.Quorum.Needed = 3 })
-	f("b to load a valid configuration", func(_ *report.Fleet, b *report.Node) { b.Config.Err = "syntax" })
-	f("b to load a valid configuration", func(_ *report.Fleet, b *report.Node) { b.Config = report.Configuration{} })
-	f("1 problem to end (cluster)", func(f *report.Fleet, _ *report.Node) { f.Problems = []report.Problem{{Text: "c died"}} })
-	f("1 problem to end (cluster)", func(_ *report.Fleet, b *report.Node) { b.Jobs = nil }) // it is outdated
-	f(settling, func(_ *report.Fleet, b *report.Node) { b.Config.Loaded = now })
-	f(settling, func(_ *report.Fleet, b *report.Node) { b.From = now })
-	f("a to run the configuration new", func(_ *report.Fleet, b *report.Node) {
-		b.Config = report.Configuration{Hash: "new", Loaded: now}
+	f("", func(*fleet.Status, *fleet.Node) {})
+	f("a node to report", func(f *fleet.Status, _ *fleet.Node) { f.Nodes = nil })
+	f("c to respond", func(f *fleet.Status, _ *fleet.Node) { f.Silent = []fleet.Silent{{Name: "c"}} })
+	f("the cluster to have 3 members", func(f *fleet.Status, _ *fleet.Node) { f.Quorum.Needed = 3 })
+	f("b to load a valid configuration", func(_ *fleet.Status, b *fleet.Node) { b.Config.Err = "syntax" })
+	f("b to load a valid configuration", func(_ *fleet.Status, b *fleet.Node) { b.Config = fleet.Configuration{} })
+	f("1 problem to end (cluster)", func(f *fleet.Status, _ *fleet.Node) { f.Problems = []fleet.Problem{{Text: "c died"}} })
+	f("1 problem to end (cluster)", func(_ *fleet.Status, b *fleet.Node) { b.Jobs = nil }) // it is outdated
+	f(settling, func(_ *fleet.Status, b *fleet.Node) { b.Config.Loaded = now })
+	f(settling, func(_ *fleet.Status, b *fleet.Node) { b.From = now })
+	f("a to run the configuration new", func(_ *fleet.Status, b *fleet.Node) {
+		b.Config = fleet.Configuration{Hash: "new", Loaded: now}
 	})
-	f("the nodes to compare their targets", func(_ *report.Fleet, b *report.Node) {
-		b.Targets = []report.Digest{{Clustered: true, Count: 1}}
+	f("the nodes to compare their targets", func(_ *fleet.Status, b *fleet.Node) {
+		b.Targets = []fleet.Digest{{Clustered: true, Count: 1}}
 	})
-	f("data to pass through source and writer", func(_ *report.Fleet, b *report.Node) {
+	f("data to pass through source and writer", func(_ *fleet.Status, b *fleet.Node) {
 		b.Awaited = []string{"source"}
 		b.Queues = []status.Endpoint{{Component: "writer", FailingSince: now}, {Component: "other"}}
 	})
-	f("data to pass through writer", func(_ *report.Fleet, b *report.Node) {
-		b.Details = []report.NodeProblem{{Component: "writer", MayBeHandover: true}}
+	f("data to pass through writer", func(_ *fleet.Status, b *fleet.Node) {
+		b.Details = []fleet.NodeProblem{{Component: "writer", MayBeHandover: true}}
 	})
-	f("data to pass through filter", func(f *report.Fleet, b *report.Node) {
+	f("data to pass through filter", func(f *fleet.Status, b *fleet.Node) {
 		b.FollowsChange = true
 		f.Nodes[0].Passage = &accounting.Passage{}
 		b.Passage = &accounting.Passage{DeadEnds: []accounting.Finding{{Component: "filter"}}}
 	})
 
-	leave := func(node string, age time.Duration) func(*report.Fleet, *report.Node) {
-		return func(f *report.Fleet, b *report.Node) {
-			b.Events = []report.Event{{Kind: "left", Node: node, At: now.Add(-age)}}
+	leave := func(node string, age time.Duration) func(*fleet.Status, *fleet.Node) {
+		return func(f *fleet.Status, b *fleet.Node) {
+			b.Events = []fleet.Event{{Kind: "left", Node: node, At: now.Add(-age)}}
 			f.Nodes[0].Events = b.Events
 		}
 	}
@@ -74,14 +74,14 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 	f("", leave("c", 15*time.Second))
 	f("", leave("a", time.Second)) // it has returned
 
-	for _, state := range []report.BacklogState{report.BacklogHeld, report.BacklogWaiting} {
-		f("data to pass through writer", func(f *report.Fleet, _ *report.Node) {
-			f.Backlogs = []report.Backlog{{Node: "c", State: state, Component: "writer"}}
+	for _, state := range []fleet.BacklogState{fleet.BacklogHeld, fleet.BacklogWaiting} {
+		f("data to pass through writer", func(f *fleet.Status, _ *fleet.Node) {
+			f.Backlogs = []fleet.Backlog{{Node: "c", State: state, Component: "writer"}}
 		})
 	}
 
 	for _, stage := range []string{"viewing", "joining", "leaving", "left", "aside"} {
-		f("b to serve or to leave", func(_ *report.Fleet, b *report.Node) { b.Stage = stage })
+		f("b to serve or to leave", func(_ *fleet.Status, b *fleet.Node) { b.Stage = stage })
 	}
 }
 
@@ -118,18 +118,18 @@ func TestGatePollsUntilItPassesOrTimesOut(t *testing.T) {
 }
 
 func TestGateDoesNotWaitForToleratedFaults(t *testing.T) {
-	newFaultyFleet := func() *report.Fleet {
+	newFaultyFleet := func() *fleet.Status {
 		f := newSettledFleet()
-		f.Silent = []report.Silent{{Name: "alloy"}}
+		f.Silent = []fleet.Silent{{Name: "alloy"}}
 		f.Nodes[0].Queues = []status.Endpoint{{Component: "writer", URL: "old", FailingSince: now}, {Component: "writer", URL: "main"}}
 		f.Nodes[1].Stage = "aside"
-		f.Problems = []report.Problem{
-			{Code: "receiver-failing", About: report.AboutDelivery, Severity: report.SeverityDelayed, Component: "writer", Endpoint: "old"},
-			{Code: "node-fault", About: report.AboutCluster, Severity: report.SeverityWarning, Nodes: report.NewNodeSet("b")},
+		f.Problems = []fleet.Problem{
+			{Code: "receiver-failing", About: fleet.AboutDelivery, Severity: fleet.SeverityDelayed, Component: "writer", Endpoint: "old"},
+			{Code: "node-fault", About: fleet.AboutCluster, Severity: fleet.SeverityWarning, Nodes: fleet.NewNodeSet("b")},
 		}
 		return &f
 	}
-	f := func(want string, c criteria, change func(*report.Fleet)) {
+	f := func(want string, c criteria, change func(*fleet.Status)) {
 		t.Helper()
 		fleet := newFaultyFleet()
 		change(fleet)
@@ -139,15 +139,15 @@ func TestGateDoesNotWaitForToleratedFaults(t *testing.T) {
 	}
 
 	same := criteria{baseline: newFaultyFleet()}
-	f("", same, func(*report.Fleet) {})
-	f("data to pass through writer", same, func(f *report.Fleet) { f.Nodes[0].Queues[1].FailingSince = now })
-	f("b to serve or to leave", same, func(f *report.Fleet) { f.Nodes[1].Stage = "joining" })
-	f("the rates of the new configuration to be measured", same, func(f *report.Fleet) {
+	f("", same, func(*fleet.Status) {})
+	f("data to pass through writer", same, func(f *fleet.Status) { f.Nodes[0].Queues[1].FailingSince = now })
+	f("b to serve or to leave", same, func(f *fleet.Status) { f.Nodes[1].Stage = "joining" })
+	f("the rates of the new configuration to be measured", same, func(f *fleet.Status) {
 		f.Nodes[0].Flows = []accounting.Flow{{IsSettling: true}}
 	})
 
-	removeAlloy := func(f *report.Fleet) { f.Silent = nil }
-	f("", criteria{lowest: report.SeverityLost, config: "ol"}, removeAlloy)
-	f("1 problem to end (writer)", criteria{lowest: report.SeverityDelayed}, removeAlloy)
-	f("a and b to run the configuration new", criteria{lowest: report.SeverityLost, config: "new"}, removeAlloy)
+	removeAlloy := func(f *fleet.Status) { f.Silent = nil }
+	f("", criteria{lowest: fleet.SeverityLost, config: "ol"}, removeAlloy)
+	f("1 problem to end (writer)", criteria{lowest: fleet.SeverityDelayed}, removeAlloy)
+	f("a and b to run the configuration new", criteria{lowest: fleet.SeverityLost, config: "new"}, removeAlloy)
 }

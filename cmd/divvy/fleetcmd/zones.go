@@ -8,13 +8,13 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 )
 
 // showZones shows the locality, and the work of each zone. The section is omitted if no node has a
 // zone or a locality, and discovery is not shared.
-func showZones(p printer, f report.Fleet) {
-	byZone := map[string][]report.Node{}
+func showZones(p printer, f fleet.Status) {
+	byZone := map[string][]fleet.Node{}
 	wanted := f.Locality
 	for _, n := range f.Nodes {
 		byZone[n.Zone] = append(byZone[n.Zone], n)
@@ -54,7 +54,7 @@ func showZones(p printer, f report.Fleet) {
 		}
 
 		across := "-"
-		if traffic := report.SumTraffic(byZone[zone]); traffic.Total() > traffic.Unknown {
+		if traffic := fleet.SumTraffic(byZone[zone]); traffic.Total() > traffic.Unknown {
 			across = fmt.Sprintf("%.0f %%", 100*traffic.Across/traffic.Total())
 		}
 		zones.addRow(newRow(cmp.Or(zone, "-"), formatNumber(len(byZone[zone])), formatNumber(owned), across)...)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -86,7 +87,7 @@ func (inv *inventory) listFingerprints() (sets []duplicates.Set) {
 
 // countSlots sums the slots of all components. Their metrics have the same counts, but gathering
 // all metrics is slow with thousands of files.
-func (inv *inventory) countSlots(l *report.Load) {
+func (inv *inventory) countSlots(l *fleet.Load) {
 	for _, targetSummary := range inv.listTargetSummaries() {
 		l.SlotsServed += targetSummary.SlotsServed
 		l.SlotsMissed += targetSummary.SlotsMissed

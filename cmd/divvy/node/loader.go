@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/remotecfg"
@@ -108,8 +108,8 @@ func (l *configLoader) configHash() string {
 }
 
 // describeConfig returns the hashes and load status of the running configuration.
-func (l *configLoader) describeConfig() report.Configuration {
-	out := report.Configuration{
+func (l *configLoader) describeConfig() fleet.Configuration {
+	out := fleet.Configuration{
 		Hash:       l.configHash(),
 		Files:      map[string]string{},
 		Components: l.pipeline.Fingerprints(),

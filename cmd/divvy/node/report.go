@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/standaside"
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/pipeline/cleanup"
@@ -73,7 +74,7 @@ func (c *Collector) newReporter() *report.Reporter {
 	if node != nil {
 		cfg.Busy = c.cluster.adviser.Busy
 		cfg.IsHostDeleted = c.cluster.topology.IsDeleted
-		cfg.Peers = func() []report.Peer { return listPeers(node) }
+		cfg.Peers = func() []fleet.Peer { return listPeers(node) }
 		cfg.Watched = node.Watched
 		cfg.PublishChecksum = node.PublishChecksum
 		cfg.LookUpChecksum = node.LookUpChecksum
@@ -83,7 +84,7 @@ func (c *Collector) newReporter() *report.Reporter {
 	}
 
 	r := report.New(cfg)
-	c.loader.status.onReload = r.Reloaded
+	c.loader.status.onReload = r.Observer().Reloaded
 	if node != nil {
 		node.Answer(reportKind, func(ctx context.Context, from string, request []byte) ([]byte, error) {
 			response, err := r.Answer(ctx, from, request)
@@ -110,9 +111,9 @@ type nodeDescriber struct {
 }
 
 // describeNode returns the status report of this node.
-func (d *nodeDescriber) describeNode() report.Node {
+func (d *nodeDescriber) describeNode() fleet.Node {
 	// These values describe a node without a cluster; describeMember replaces some of them.
-	n := report.Node{
+	n := fleet.Node{
 		Name:       d.name,
 		Addr:       d.listener.Addr(),
 		Version:    build.Current().Version,
@@ -148,7 +149,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 }
 
 // describeMember adds the cluster state of this node to n.
-func (m *clusterMember) describeMember(n *report.Node) {
+func (m *clusterMember) describeMember(n *fleet.Node) {
 	location := m.topology.Location()
 	n.Stage = m.node.Stage().String()
 	n.Zone = location.Zone
@@ -159,7 +160,7 @@ func (m *clusterMember) describeMember(n *report.Node) {
 	n.Starved = m.node.ListStarved()
 
 	if text := m.monitor.Problem(); text != "" {
-		n.Details = append(n.Details, report.NewFaultProblem(text, m.monitor.DescribeFault()))
+		n.Details = append(n.Details, fleet.NewFaultProblem(text, m.monitor.DescribeFault()))
 	}
 
 	if result, err := m.scale.Result(); err == nil {
@@ -185,10 +186,10 @@ func (m *clusterMember) describeMember(n *report.Node) {
 }
 
 // listPeers returns all known incarnations of the cluster's nodes, including departed ones.
-func listPeers(n *member.Node) []report.Peer {
+func listPeers(n *member.Node) []fleet.Peer {
 	peers := n.Peers()
 	entries := n.Entries()
-	list := make([]report.Peer, 0, len(entries))
+	list := make([]fleet.Peer, 0, len(entries))
 	alive := make(map[roster.Instance]bool, len(peers))
 
 	for _, p := range peers {
@@ -215,8 +216,8 @@ func listPeers(n *member.Node) []report.Peer {
 }
 
 // convertEntry converts a roster entry for reports.
-func convertEntry(e roster.Entry) report.Peer {
-	return report.Peer{
+func convertEntry(e roster.Entry) fleet.Peer {
+	return fleet.Peer{
 		Name:     e.Name,
 		Addr:     e.Addr,
 		Instance: fmt.Sprintf("%016x", uint64(e.Instance)),

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/condition"
+)
+
+// Kinds of the events about problems.
+const (
+	EventProblem  = "problem"
+	EventResolved = "resolved"
+)
+
+// A problemLog records when the problems of this node start and end. It is apart from the timeline, so that a
+// flapping target does not displace the death of a node. It is safe for concurrent use.
+type problemLog struct {
+	mu       sync.Mutex
+	open     map[string]Event // the starts, by Event.Problem
+	past     []Event          // pairs of a start and its end
+	observed time.Time
+}
+
+// observe records the current problems of a node.
+func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.Before(l.observed) { // a concurrent caller has a newer list
+		return
+	}
+
+	open := map[string]Event{}
+	for _, p := range problems {
+		e := Event{At: ChooseEarlier(p.Since, now), Seen: node, Node: node, Kind: EventProblem, Moved: -1}
+		e.Text = string(p.Severity) + ": " + joinClauses(p.Component, p.Cause)
+		e.Problem = fmt.Sprintf("%s %s %s %s %s %d %s", p.Code, p.Component, p.Job, p.App, p.Endpoint, p.Status, p.Reason)
+		open[e.Problem] = cmp.Or(l.open[e.Problem], e)
+	}
+
+	for id, start := range l.open {
+		if _, lasts := open[id]; !lasts {
+			end := start
+			end.At = now
+			end.Kind = EventResolved
+			l.past = append(l.past, start, end)
+		}
+	}
+
+	l.past = l.past[max(len(l.past)-maxEvents, 0):]
+	l.open = open
+	l.observed = now
+}
+
+func (l *problemLog) listEvents() []Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.AppendSeq(slices.Clone(l.past), maps.Values(l.open))
+}
+
+// recordProblems passes the problems that this node can judge by itself to the problemLog.
+func (o *Observer) recordProblems(n Node, coverage []Coverage, drift []Drift) {
+	f := Status{At: o.cfg.Now(), Nodes: []Node{n}, Coverage: coverage, Drift: drift}
+	hasPeers := len(o.cfg.ListLivePeers()) > 0
+
+	problems := slices.DeleteFunc(listProblems(&f), func(p Problem) bool {
+		hasOwnEvent := p.Code == condition.NodeGone || p.Code == condition.ConfigRejected
+		needsPeers := hasPeers && slices.Contains(judgedByFleet, p.Code)
+		return p.isNote() || hasOwnEvent || needsPeers
+	})
+	o.problemLog.observe(n.Name, problems, f.At)
+}
+
+// judgedByFleet has the codes that depend on the counts of all nodes.
+var judgedByFleet = codes{codeDropsAll, codeIsSilent, condition.Code(accounting.IsDeadEnd), condition.VolumeCollapsed}
+
+// mergeProblemEvents keeps the first start and the last end of each problem that several nodes have, or
+// that has moved. The events must be sorted by time.
+func mergeProblemEvents(events []Event) []Event {
+	nodes := map[string]int{}
+	return slices.DeleteFunc(events, func(e Event) bool {
+		switch e.Kind {
+		case EventProblem:
+			nodes[e.Problem]++
+			return nodes[e.Problem] > 1
+		case EventResolved:
+			nodes[e.Problem]--
+			return nodes[e.Problem] > 0
+		}
+		return false
+	})
+}
