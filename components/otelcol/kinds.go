@@ -36,7 +36,6 @@ import (
 	"github.com/divvy-collector/divvy/otel/memorylimit"
 	"github.com/divvy-collector/divvy/otel/otlpclient"
 	"github.com/divvy-collector/divvy/otel/receivers"
-	"github.com/divvy-collector/divvy/otel/receivers/intake"
 	"github.com/divvy-collector/divvy/otel/resourcedetection"
 	"github.com/divvy-collector/divvy/otel/spanlogs"
 	"github.com/divvy-collector/divvy/otel/spanmetrics"
@@ -158,7 +157,7 @@ func listReceiverKinds() []*kind {
 			compiles: true,
 			isClient: true,
 		},
-		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(intake.FluentForward)},
+		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(receivers.FluentForward)},
 		{
 			name:           "otelcol.receiver.hostmetrics",
 			factory:        adaptFactory(receivers.HostMetrics),
@@ -200,7 +199,7 @@ func listReceiverKinds() []*kind {
 			traits:   kinds.OnlyReads,
 			isClient: true,
 		},
-		{name: "otelcol.receiver.otlp", factory: adaptFactory(intake.OTLP)},
+		{name: "otelcol.receiver.otlp", factory: adaptFactory(receivers.OTLP)},
 		{name: "otelcol.receiver.syslog", factory: adaptFactory(receivers.Syslog), compiles: true},
 		{name: "otelcol.receiver.tcplog", factory: adaptFactory(receivers.TCPLog), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: adaptFactory(receivers.Zipkin)},

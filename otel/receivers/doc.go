@@ -1,10 +1,15 @@
-// Package receivers has the receivers for Zipkin, Jaeger, syslog and lines over TCP. They have
-// the configurations, metrics and translations of the OpenTelemetry Collector's receivers, and run on
-// package servers. The collector's own servers have no limit on connections, and allocate the
-// sizes that a message announces.
+// Package receivers has divvy's receivers of OpenTelemetry data. They have the configurations, metrics
+// and translations of the OpenTelemetry Collector's receivers.
 //
-// The receivers for hosts, the journal and Kubernetes are the Collector's own. This package adds
+// The receivers for OTLP, Fluent Forward, Zipkin, Jaeger, syslog and lines over TCP run on package
+// servers. The Collector's own servers have no limit on connections, and allocate the sizes that a
+// message announces. The receiver for Kafka uses the client of package logs/kafka.
+//
+// The receivers for files, hosts, the journal and Kubernetes are the Collector's own. This package adds
 // their health, and corrects the way in which they stop and save their position.
 //
 // Invariant: a message is passed to a library's decoder only after its memory has been reserved.
+//
+// Invariant: a request of OTLP or Fluent Forward is acknowledged only after the call to the next
+// component has returned.
 package receivers

@@ -1,4 +1,4 @@
-package intake
+package receivers
 
 import (
 	"context"
@@ -18,7 +18,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/divvy-collector/divvy/base/listener"
-	"github.com/divvy-collector/divvy/otel/receivers/fluent"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
 
@@ -108,8 +107,8 @@ func (r *fluentReceiver) serveConnection(conn net.Conn) {
 	r.opened.Add(ctx, 1)
 	defer r.closed.Add(ctx, 1)
 
-	in := fluent.NewReader(conn)
-	for in.WaitForMessage() == nil {
+	in := newFluentReader(conn)
+	for in.waitForMessage() == nil {
 		if err := r.serveMessage(ctx, conn, in); err != nil {
 			return
 		}
@@ -118,7 +117,7 @@ func (r *fluentReceiver) serveConnection(conn net.Conn) {
 }
 
 // serveMessage reads, forwards and acknowledges one message. An error ends the connection.
-func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fluent.Reader) error {
+func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fluentReader) error {
 	// The protocol has no response that asks for a retry, so the sender has to wait.
 	reserved := r.Memory().ReserveForRequest()
 	defer reserved.Release()
@@ -128,7 +127,7 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 	reserved.Release()
 
 	_ = conn.SetDeadline(time.Now().Add(fluentMessageTimeout))
-	m, err := in.Read(&reserved)
+	m, err := in.readMessage(&reserved)
 	r.CountMessage(conn.RemoteAddr(), err)
 	if err != nil {
 		r.failures.Add(ctx, 1)
@@ -138,20 +137,20 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 		return err
 	}
 
-	n := m.Logs.LogRecordCount()
+	n := m.logs.LogRecordCount()
 	r.parsed.Add(ctx, 1)
 	r.records.Add(ctx, int64(n))
 
 	end := func(ctx context.Context, _ string, n int, err error) { r.report.EndLogsOp(ctx, "fluent", n, err) }
 	consume := func(ctx context.Context, d plog.Logs) error { return r.next.ConsumeLogs(context.WithoutCancel(ctx), d) }
-	err = forwardAndCount(reserved.AllowCopies(ctx), m.Logs, n, consume, r.report.StartLogsOp, end)
+	err = forwardAndCount(reserved.AllowCopies(ctx), m.logs, n, consume, r.report.StartLogsOp, end)
 
 	switch {
-	case m.Chunk == "":
+	case m.chunk == "":
 		return nil
 	case err != nil && !consumererror.IsPermanent(err):
 		return err // the sender repeats the chunk
 	}
-	_, err = conn.Write(m.EncodeAck())
+	_, err = conn.Write(m.encodeAck())
 	return err
 }

@@ -1,4 +1,4 @@
-package intake
+package receivers
 
 import (
 	"context"
@@ -19,8 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/otlpjson"
 )
 
-// An encodedRequest is an OTLP request from either transport.
-type encodedRequest struct {
+// An otlpRequest is an OTLP request from either transport.
+type otlpRequest struct {
 	signal wire.Signal
 	body   []byte
 	isJSON bool
@@ -33,10 +33,10 @@ type exportRequest interface {
 	UnmarshalJSON([]byte) error
 }
 
-// decodeRequest reserves the memory of the decoded request, and then decodes it. invalid is nil
+// decodeOTLP reserves the memory of the decoded request, and then decodes it. invalid is nil
 // unless items were left out. The error is a status.
-func decodeRequest[R exportRequest](
-	r encodedRequest, newRequest func() R, message *decodesize.Message, reserved *memory.Reservation,
+func decodeOTLP[R exportRequest](
+	r otlpRequest, newRequest func() R, message *decodesize.Message, reserved *memory.Reservation,
 ) (decoded R, invalid *otlpjson.PartialError, err error) {
 	estimate := message.Estimate
 	if r.isJSON {
@@ -65,7 +65,7 @@ func decodeRequest[R exportRequest](
 
 // validate returns r for a Forwarder, with an estimator of its decoded size. That is nil if r must
 // be decoded.
-func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) (int, error)) {
+func (r otlpRequest) validate() (request wire.Request, estimate func([]byte) (int, error)) {
 	if r.isJSON {
 		return request, nil
 	}
@@ -90,7 +90,7 @@ const formatLabel = "protobuf"
 // consumeRequest forwards a request, and decodes it first unless it passes wire.Validate. invalid is
 // nil unless items were left out. The error is a status.
 func (in *otlpReceiver) consumeRequest(
-	ctx context.Context, r encodedRequest, reserved *memory.Reservation,
+	ctx context.Context, r otlpRequest, reserved *memory.Reservation,
 ) (invalid *otlpjson.PartialError, err error) {
 	ctx = telemetry.WithSender(ctx)
 
@@ -116,11 +116,11 @@ func (in *otlpReceiver) consumeRequest(
 }
 
 func (in *otlpReceiver) consumeDecoded(
-	ctx context.Context, r encodedRequest, reserved *memory.Reservation,
+	ctx context.Context, r otlpRequest, reserved *memory.Reservation,
 ) (*otlpjson.PartialError, error) {
 	switch r.signal {
 	case wire.Metrics:
-		request, invalid, err := decodeRequest(r, pmetricotlp.NewExportRequest, decodesize.OTLPMetrics, reserved)
+		request, invalid, err := decodeOTLP(r, pmetricotlp.NewExportRequest, decodesize.OTLPMetrics, reserved)
 		if err != nil {
 			return nil, err
 		}
@@ -129,7 +129,7 @@ func (in *otlpReceiver) consumeDecoded(
 			in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
 
 	case wire.Logs:
-		request, invalid, err := decodeRequest(r, plogotlp.NewExportRequest, decodesize.OTLPLogs, reserved)
+		request, invalid, err := decodeOTLP(r, plogotlp.NewExportRequest, decodesize.OTLPLogs, reserved)
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +138,7 @@ func (in *otlpReceiver) consumeDecoded(
 			in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
 
 	default:
-		request, invalid, err := decodeRequest(r, ptraceotlp.NewExportRequest, decodesize.OTLPTraces, reserved)
+		request, invalid, err := decodeOTLP(r, ptraceotlp.NewExportRequest, decodesize.OTLPTraces, reserved)
 		if err != nil {
 			return nil, err
 		}

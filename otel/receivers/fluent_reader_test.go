@@ -1,4 +1,4 @@
-package fluent
+package receivers
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 type list = []any
 type fields = map[string]any
 
-func encode(values ...any) (b []byte) {
+func encodeMessagePack(values ...any) (b []byte) {
 	for _, v := range values {
 		var err error
 		if b, err = msgp.AppendIntf(b, v); err != nil {
@@ -34,25 +34,25 @@ func compress(b []byte) []byte {
 	return out.Bytes()
 }
 
-// readMessage returns the first message of b as text, under a memory limit of 20 MiB.
-func readMessage(b []byte) (string, error) {
+// readFluentMessage returns the first message of b as text, under a memory limit of 20 MiB.
+func readFluentMessage(b []byte) (string, error) {
 	account, _ := memorytest.NewAccount(20 << 20)
 	reserved := account.ReserveForRequest()
-	m, err := NewReader(bytes.NewReader(b)).Read(&reserved)
+	m, err := newFluentReader(bytes.NewReader(b)).readMessage(&reserved)
 	if err != nil {
 		return "", err
 	}
-	text := m.Chunk
-	for _, r := range m.Logs.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().All() {
+	text := m.chunk
+	for _, r := range m.logs.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().All() {
 		text += fmt.Sprintf("|%d %s %v", r.Timestamp(), r.Body().AsString(), r.Attributes().AsRaw())
 	}
 	return text, nil
 }
 
-func TestAllModesGiveTheSameRecords(t *testing.T) {
+func TestAllFluentModesGiveTheSameRecords(t *testing.T) {
 	f := func(message list, want string) {
 		t.Helper()
-		if got, err := readMessage(encode(message)); got != want || err != nil {
+		if got, err := readFluentMessage(encodeMessagePack(message)); got != want || err != nil {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
@@ -61,19 +61,19 @@ func TestAllModesGiveTheSameRecords(t *testing.T) {
 	const both = "|1000000000 a map[fluent.tag:t]|2000000005 b map[fluent.tag:t n:1]"
 	f(list{"t", list{first, second}}, both)
 	f(list{"t", list{first, second}, fields{"chunk": "id"}}, "id"+both)
-	f(list{"t", encode(first, second)}, both)
-	f(list{"t", string(encode(first, second)), nil}, both)
-	f(list{"t", append(compress(encode(first)), compress(encode(second))...), fields{"compressed": "gzip"}}, both)
+	f(list{"t", encodeMessagePack(first, second)}, both)
+	f(list{"t", string(encodeMessagePack(first, second)), nil}, both)
+	f(list{"t", append(compress(encodeMessagePack(first)), compress(encodeMessagePack(second))...), fields{"compressed": "gzip"}}, both)
 	f(list{"t", list{list{list{1, fields{"m": 1}}, first[1]}, second}}, both)
 	f(list{"t", 1, fields{"log": "a"}, fields{"chunk": "id"}}, "id|1000000000 a map[fluent.tag:t]")
 	f(list{"t", 0, fields{"v": list{true, nil, -1, uint64(math.MaxUint64), float32(0.5), fields{"k": eventTime}}}},
 		"|0  map[fluent.tag:t v:[true <nil> -1 18446744073709551615 0.5 map[k:1970-01-01T00:00:02.000000005Z]]]")
 }
 
-func TestAnnouncedSizesAndBombsAreRejected(t *testing.T) {
+func TestAnnouncedFluentSizesAndBombsAreRejected(t *testing.T) {
 	f := func(message, want string) {
 		t.Helper()
-		if _, err := readMessage([]byte(message)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := readFluentMessage([]byte(message)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: got %v; want %q", message, err, want)
 		}
 	}
@@ -81,18 +81,18 @@ func TestAnnouncedSizesAndBombsAreRejected(t *testing.T) {
 	f("\x93\xa1t\x01\x81\xa1a\xdd\xff\xff\xff\xff", "more than 256 MiB")
 	f("\x92\xa1t\xdb\xff\xff\xff\xff"+strings.Repeat("x", 11<<20), "memory")
 	f("\x93\xa1t\x01\x81\xa1a"+strings.Repeat("\x91", 100_000)+"\x01", "nested")
-	f(string(encode(list{"t", []byte("\x92\x01\x81\xa1a\xdd\xff\xff\xff\xff")})), "too few bytes")
-	f(string(encode(list{"t", compress(make([]byte, 11<<20)), fields{"compressed": "gzip"}})), "memory")
-	f(string(encode(list{"t", bytes.Repeat([]byte("\x92\x01\x80"), 100_000)})), "memory")
+	f(string(encodeMessagePack(list{"t", []byte("\x92\x01\x81\xa1a\xdd\xff\xff\xff\xff")})), "too few bytes")
+	f(string(encodeMessagePack(list{"t", compress(make([]byte, 11<<20)), fields{"compressed": "gzip"}})), "memory")
+	f(string(encodeMessagePack(list{"t", bytes.Repeat([]byte("\x92\x01\x80"), 100_000)})), "memory")
 	f("\x91\xa1t", "decode a message")
 }
 
-func FuzzRead(f *testing.F) {
+func FuzzFluentMessage(f *testing.F) {
 	f.Add([]byte("\x92\xa1t\xdd\xff\xff\xff\xff"))
-	f.Add(encode(list{"t", list{list{1, fields{"log": list{1.5, fields{"a": nil}}}}}, fields{"chunk": "id"}}))
-	f.Add(encode(list{"t", compress(encode(list{1, fields{}})), fields{"compressed": "gzip"}}))
+	f.Add(encodeMessagePack(list{"t", list{list{1, fields{"log": list{1.5, fields{"a": nil}}}}}, fields{"chunk": "id"}}))
+	f.Add(encodeMessagePack(list{"t", compress(encodeMessagePack(list{1, fields{}})), fields{"compressed": "gzip"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if text, err := readMessage(b); err != nil && text != "" {
+		if text, err := readFluentMessage(b); err != nil && text != "" {
 			t.Errorf("%q comes with the error %v", text, err)
 		}
 	})

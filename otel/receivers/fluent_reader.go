@@ -1,12 +1,4 @@
-// Package fluent reads the Forward protocol of Fluentd and Fluent Bit, as OpenTelemetry logs.
-// A message is a MessagePack array in one of three modes:
-//
-//	[tag, time, record, options?]
-//	[tag, [[time, record], …], options?]
-//	[tag, bytes of [time, record]…, options?]     gzipped if options has "compressed": "gzip"
-//
-// Invariant: no memory is allocated by a length or count that a message only announces.
-package fluent
+package receivers
 
 import (
 	"bytes"
@@ -21,43 +13,52 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 )
 
-// maxBytes is the limit of a message, also after decompression. Fluentd's chunks have 8 MiB in
+// In the Forward protocol of Fluentd and Fluent Bit, a message is a MessagePack array in one of
+// three modes:
+//
+//	[tag, time, record, options?]
+//	[tag, [[time, record], …], options?]
+//	[tag, bytes of [time, record]…, options?]     gzipped if options has "compressed": "gzip"
+//
+// Invariant: no memory is allocated by a length or count that a message only announces.
+
+// maxFluentBytes is the limit of a message, also after decompression. Fluentd's chunks have 8 MiB in
 // memory by default, and Fluent Bit's 2 MB.
-const maxBytes = 256 << 20
+const maxFluentBytes = 256 << 20
 
-var errTooLarge = fmt.Errorf("the message has more than %d MiB", maxBytes>>20)
+var errFluentTooLarge = fmt.Errorf("the message has more than %d MiB", maxFluentBytes>>20)
 
-// A Message is a decoded message.
-type Message struct {
-	Logs  plog.Logs
-	Chunk string // the ID to acknowledge; empty: the sender expects no acknowledgement
+// A fluentMessage is a decoded message.
+type fluentMessage struct {
+	logs  plog.Logs
+	chunk string // the ID to acknowledge; empty: the sender expects no acknowledgement
 }
 
-// EncodeAck returns the response to a message with a Chunk.
-func (m Message) EncodeAck() []byte {
-	return msgp.AppendString(msgp.AppendString(msgp.AppendMapHeader(nil, 1), "ack"), m.Chunk)
+// encodeAck returns the response to a message with a chunk.
+func (m fluentMessage) encodeAck() []byte {
+	return msgp.AppendString(msgp.AppendString(msgp.AppendMapHeader(nil, 1), "ack"), m.chunk)
 }
 
-// A Reader reads the messages of one connection.
-type Reader struct{ in *msgp.Reader }
+// A fluentReader reads the messages of one connection.
+type fluentReader struct{ in *msgp.Reader }
 
-// NewReader returns a Reader of in.
-func NewReader(in io.Reader) *Reader { return &Reader{msgp.NewReaderSize(in, 8<<10)} }
+// newFluentReader returns a fluentReader of in.
+func newFluentReader(in io.Reader) *fluentReader { return &fluentReader{msgp.NewReaderSize(in, 8<<10)} }
 
-// WaitForMessage returns nil when the first byte of a message has arrived.
-func (r *Reader) WaitForMessage() error {
+// waitForMessage returns nil when the first byte of a message has arrived.
+func (r *fluentReader) waitForMessage() error {
 	_, err := r.in.R.Peek(1)
 	return err
 }
 
-// Read returns the next message, and reserves its memory. After an error the Reader is unusable.
-func (r *Reader) Read(reserved *memory.Reservation) (Message, error) {
+// readMessage returns the next message, and reserves its memory. After an error r is unusable.
+func (r *fluentReader) readMessage(reserved *memory.Reservation) (fluentMessage, error) {
 	out := limitedBuffer{reserved: reserved}
-	if err := copyObject(&out, r.in); err != nil {
-		return Message{}, err
+	if err := copyFluentObject(&out, r.in); err != nil {
+		return fluentMessage{}, err
 	}
 
-	d := decoder{rest: out.bytes, reserved: reserved}
+	d := fluentDecoder{rest: out.bytes, reserved: reserved}
 	return d.decodeMessage()
 }
 
@@ -69,12 +70,12 @@ type limitedBuffer struct {
 
 func (b *limitedBuffer) Write(p []byte) (n int, err error) {
 	size := len(b.bytes) + len(p)
-	if size > maxBytes {
-		return 0, errTooLarge
+	if size > maxFluentBytes {
+		return 0, errFluentTooLarge
 	}
 
 	if size > cap(b.bytes) {
-		b.bytes, err = b.reserved.Enlarge(b.bytes, min(max(2*size, 512), maxBytes))
+		b.bytes, err = b.reserved.Enlarge(b.bytes, min(max(2*size, 512), maxFluentBytes))
 		if err != nil {
 			return 0, err
 		}
@@ -84,8 +85,8 @@ func (b *limitedBuffer) Write(p []byte) (n int, err error) {
 	return len(p), nil
 }
 
-// copyObject copies one object, including its nested objects, without recursion.
-func copyObject(out io.Writer, in *msgp.Reader) error {
+// copyFluentObject copies one object, including its nested objects, without recursion.
+func copyFluentObject(out io.Writer, in *msgp.Reader) error {
 	var header [5]byte
 	for pending := int64(1); pending > 0; pending-- {
 		first, err := in.R.Peek(1)
@@ -114,19 +115,19 @@ func copyObject(out io.Writer, in *msgp.Reader) error {
 			return err
 		}
 
-		if pending > maxBytes {
-			return errTooLarge
+		if pending > maxFluentBytes {
+			return errFluentTooLarge
 		}
 	}
 	return nil
 }
 
 // decodeMessage decodes a whole message.
-func (d *decoder) decodeMessage() (Message, error) {
-	m := Message{Logs: plog.NewLogs()}
+func (d *fluentDecoder) decodeMessage() (fluentMessage, error) {
+	m := fluentMessage{logs: plog.NewLogs()}
 	elements := d.readArrayHeader()
 	tag := d.readText()
-	records := m.Logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
+	records := m.logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 
 	// The type of the second element selects the mode.
 	used := 2
@@ -141,7 +142,7 @@ func (d *decoder) decodeMessage() (Message, error) {
 	default:
 		used = 3
 		record := records.AppendEmpty()
-		record.Attributes().PutStr(tagAttribute, tag)
+		record.Attributes().PutStr(fluentTagAttribute, tag)
 		d.decodeRecord(record)
 	}
 
@@ -150,25 +151,25 @@ func (d *decoder) decodeMessage() (Message, error) {
 	}
 	var compression string
 	if elements > used {
-		m.Chunk, compression = d.decodeOptions()
+		m.chunk, compression = d.decodeOptions()
 	}
 
 	// Packed entries are decoded last, because the options name their compression.
 	d.rest = packed
 	if compression == "gzip" && packed != nil && d.err == nil {
-		d.rest, d.err = decompress(packed, d.reserved)
+		d.rest, d.err = decompressFluent(packed, d.reserved)
 	}
 	for len(d.rest) > 0 && d.err == nil {
 		d.decodeEntry(tag, records)
 	}
 
 	if d.err != nil {
-		return Message{}, fmt.Errorf("decode a message: %w", d.err)
+		return fluentMessage{}, fmt.Errorf("decode a message: %w", d.err)
 	}
 	return m, nil
 }
 
-func decompress(packed []byte, reserved *memory.Reservation) ([]byte, error) {
+func decompressFluent(packed []byte, reserved *memory.Reservation) ([]byte, error) {
 	in, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		return nil, err

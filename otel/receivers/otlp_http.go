@@ -1,4 +1,4 @@
-package intake
+package receivers
 
 import (
 	"encoding/json"
@@ -28,9 +28,9 @@ const (
 	typeJSON     = "application/json"
 )
 
-// successBodies has the response to an accepted request, by content type. It is the same for all
+// otlpSuccessBodies has the response to an accepted request, by content type. It is the same for all
 // signals.
-var successBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
+var otlpSuccessBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
 // newMux returns the handler for the signals that have a consumer.
 func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) (http.Handler, error) {
@@ -96,7 +96,7 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 
 		var invalid *otlpjson.PartialError
 		if err == nil {
-			request := encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}
+			request := otlpRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}
 			invalid, err = in.consumeRequest(r.Context(), request, &reserved)
 		} else {
 			err = otel.ConvertRequestError(err).Err()
@@ -112,7 +112,7 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 			writePartialSuccess(w, signal, invalid)
 			return
 		}
-		_, _ = io.WriteString(w, successBodies[format])
+		_, _ = io.WriteString(w, otlpSuccessBodies[format])
 	}
 }
 

@@ -1,4 +1,4 @@
-package fluent
+package receivers
 
 import (
 	"encoding/binary"
@@ -16,25 +16,25 @@ import (
 )
 
 const (
-	tagAttribute = "fluent.tag"
-	maxDepth     = 100  // of a value
-	maxFields    = 4096 // of a map; adding one takes time in proportion to the others
+	fluentTagAttribute = "fluent.tag"
+	maxFluentDepth     = 100  // of a value
+	maxFluentFields    = 4096 // of a map; adding one takes time in proportion to the others
 
 	// The memory of decoded elements, and the step in which it is reserved.
-	recordBytes  = 256
-	valueBytes   = 96
-	reserveBytes = 16 << 10
+	fluentRecordBytes  = 256
+	fluentValueBytes   = 96
+	fluentReserveBytes = 16 << 10
 )
 
-// A decoder reads MessagePack from memory. After its first error it returns zero values.
-type decoder struct {
+// A fluentDecoder reads MessagePack from memory. After its first error it returns zero values.
+type fluentDecoder struct {
 	rest     []byte
 	err      error
 	reserved *memory.Reservation
 	spare    int // reserved bytes that are not used yet
 }
 
-func (d *decoder) fail(err error) {
+func (d *fluentDecoder) fail(err error) {
 	if d.err == nil && err != nil {
 		d.err = err
 		d.rest = nil
@@ -42,7 +42,7 @@ func (d *decoder) fail(err error) {
 }
 
 // readValue applies a function of the library to the next bytes.
-func (d *decoder) readValue[T any](f func([]byte) (T, []byte, error)) (value T) {
+func (d *fluentDecoder) readValue[T any](f func([]byte) (T, []byte, error)) (value T) {
 	if d.err != nil {
 		return value
 	}
@@ -56,33 +56,33 @@ func (d *decoder) readValue[T any](f func([]byte) (T, []byte, error)) (value T) 
 	return got
 }
 
-func (d *decoder) reserve(bytes int) {
+func (d *fluentDecoder) reserve(bytes int) {
 	d.spare -= bytes
 	if d.spare < 0 && d.err == nil {
-		d.fail(d.reserved.Grow(reserveBytes - d.spare))
-		d.spare = reserveBytes
+		d.fail(d.reserved.Grow(fluentReserveBytes - d.spare))
+		d.spare = fluentReserveBytes
 	}
 }
 
-func (d *decoder) readArrayHeader() int { return int(d.readValue(msgp.ReadArrayHeaderBytes)) }
+func (d *fluentDecoder) readArrayHeader() int { return int(d.readValue(msgp.ReadArrayHeaderBytes)) }
 
-func (d *decoder) readMapHeader() int {
+func (d *fluentDecoder) readMapHeader() int {
 	n := int(d.readValue(msgp.ReadMapHeaderBytes))
-	if n > maxFields {
-		d.fail(fmt.Errorf("a map has %d fields; the limit is %d", n, maxFields))
+	if n > maxFluentFields {
+		d.fail(fmt.Errorf("a map has %d fields; the limit is %d", n, maxFluentFields))
 	}
 	return n
 }
 
 // readBytes returns a string or binary value, as a part of the message.
-func (d *decoder) readBytes() []byte {
+func (d *fluentDecoder) readBytes() []byte {
 	if msgp.NextType(d.rest) == msgp.BinType {
 		return d.readValue(msgp.ReadBytesZC)
 	}
 	return d.readValue(msgp.ReadStringZC)
 }
 
-func (d *decoder) readText() string {
+func (d *fluentDecoder) readText() string {
 	b := d.readBytes()
 	d.reserve(len(b))
 	if d.err != nil {
@@ -92,7 +92,7 @@ func (d *decoder) readText() string {
 }
 
 // decodeEntry appends [time, record] to records.
-func (d *decoder) decodeEntry(tag string, records plog.LogRecordSlice) {
+func (d *fluentDecoder) decodeEntry(tag string, records plog.LogRecordSlice) {
 	if d.readArrayHeader() != 2 {
 		d.fail(errors.New("an entry is not [time, record]"))
 	}
@@ -100,30 +100,30 @@ func (d *decoder) decodeEntry(tag string, records plog.LogRecordSlice) {
 	record := records.AppendEmpty()
 	d.decodeRecord(record)
 	d.reserve(len(tag)) // each record is encoded with it
-	record.Attributes().PutStr(tagAttribute, tag)
+	record.Attributes().PutStr(fluentTagAttribute, tag)
 }
 
 // decodeRecord reads a time and a record.
-func (d *decoder) decodeRecord(to plog.LogRecord) {
-	d.reserve(recordBytes)
+func (d *fluentDecoder) decodeRecord(to plog.LogRecord) {
+	d.reserve(fluentRecordBytes)
 	to.SetTimestamp(pcommon.NewTimestampFromTime(d.readTime()))
 
 	for n := d.readMapHeader(); n > 0 && d.err == nil; n-- {
 		if key := d.readText(); key == "message" || key == "log" {
-			d.decodeValue(to.Body(), maxDepth)
+			d.decodeValue(to.Body(), maxFluentDepth)
 		} else {
-			d.decodeValue(to.Attributes().PutEmpty(key), maxDepth)
+			d.decodeValue(to.Attributes().PutEmpty(key), maxFluentDepth)
 		}
 	}
 }
 
 // readTime reads Unix seconds or an EventTime. Fluent Bit sends [time, metadata] since version 2.1.
-func (d *decoder) readTime() time.Time {
+func (d *fluentDecoder) readTime() time.Time {
 	if msgp.NextType(d.rest) == msgp.ArrayType {
 		if d.readArrayHeader() != 2 || msgp.NextType(d.rest) == msgp.ArrayType {
 			d.fail(errors.New("a time is not [time, metadata]"))
 		}
-		defer d.decodeValue(pcommon.NewValueEmpty(), maxDepth)
+		defer d.decodeValue(pcommon.NewValueEmpty(), maxFluentDepth)
 	}
 
 	if t, ok := d.readEventTime(); ok {
@@ -133,7 +133,7 @@ func (d *decoder) readTime() time.Time {
 }
 
 // readEventTime reads the extension 0, which has seconds and nanoseconds, if that is next.
-func (d *decoder) readEventTime() (t time.Time, ok bool) {
+func (d *fluentDecoder) readEventTime() (t time.Time, ok bool) {
 	for _, header := range []string{"\xd7\x00", "\xc7\x08\x00"} {
 		if n := len(header); len(d.rest) >= n+8 && string(d.rest[:n]) == header {
 			b := d.rest[n:]
@@ -144,10 +144,10 @@ func (d *decoder) readEventTime() (t time.Time, ok bool) {
 	return t, false
 }
 
-func (d *decoder) decodeValue(to pcommon.Value, depth int) {
-	d.reserve(valueBytes)
+func (d *fluentDecoder) decodeValue(to pcommon.Value, depth int) {
+	d.reserve(fluentValueBytes)
 	if depth == 0 {
-		d.fail(fmt.Errorf("a value is nested more than %d levels deep", maxDepth))
+		d.fail(fmt.Errorf("a value is nested more than %d levels deep", maxFluentDepth))
 	}
 
 	switch msgp.NextType(d.rest) {
@@ -182,18 +182,18 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 			to.SetStr(t.UTC().Format(time.RFC3339Nano))
 			return
 		}
-		d.readValue(skipValue) // nil, or an extension without a meaning in the protocol
+		d.readValue(skipFluentValue) // nil, or an extension without a meaning in the protocol
 	}
 }
 
-func skipValue(b []byte) (_ struct{}, rest []byte, err error) {
+func skipFluentValue(b []byte) (_ struct{}, rest []byte, err error) {
 	rest, err = msgp.Skip(b)
 	return struct{}{}, rest, err
 }
 
-func (d *decoder) decodeOptions() (chunk, compression string) {
+func (d *fluentDecoder) decodeOptions() (chunk, compression string) {
 	options := pcommon.NewValueEmpty()
-	d.decodeValue(options, maxDepth)
+	d.decodeValue(options, maxFluentDepth)
 	if options.Type() != pcommon.ValueTypeMap {
 		return "", ""
 	}

@@ -1,8 +1,4 @@
-// Package intake implements the receivers for OTLP and Fluent Forward. They run on the servers of
-// package servers, and reserve memory before they decode a request.
-//
-// Invariant: a request is acknowledged only after the call to the next component has returned.
-package intake
+package receivers
 
 import (
 	"context"
@@ -122,7 +118,7 @@ func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error)
 func (in *otlpReceiver) listMethods() (methods []servers.Method) {
 	for _, signal := range in.listSignals() {
 		handle := func(ctx context.Context, body []byte, reserved *memory.Reservation) error {
-			_, err := in.consumeRequest(ctx, encodedRequest{signal: signal, body: body, report: in.grpc}, reserved)
+			_, err := in.consumeRequest(ctx, otlpRequest{signal: signal, body: body, report: in.grpc}, reserved)
 			return err
 		}
 		methods = append(methods, servers.Method{Name: signal.Method(), Handle: handle})
