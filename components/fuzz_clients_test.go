@@ -14,7 +14,7 @@ import (
 	"go.opentelemetry.io/collector/extension/extensionauth"
 	"go.uber.org/zap"
 
-	"github.com/divvy-collector/divvy/otel/loadbalance/members"
+	"github.com/divvy-collector/divvy/otel/loadbalance"
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
@@ -36,7 +36,7 @@ func newServerClient(f *testing.F, seed string, read func(t testing.TB, url stri
 func readCloudMap(t testing.TB, url string) (found bool) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	members.CloudMap{Every: time.Hour, Timeout: time.Minute, Endpoint: url}.Run(ctx, func(list []string, _ error) {
+	loadbalance.CloudMapFinder{Every: time.Hour, Timeout: time.Minute, Endpoint: url}.Run(ctx, func(list []string, _ error) {
 		found = len(list) > 0
 		cancel()
 	})

@@ -23,7 +23,6 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/loadbalance"
-	"github.com/divvy-collector/divvy/otel/loadbalance/members"
 	"github.com/divvy-collector/divvy/otel/otlpclient"
 	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/store"
@@ -115,7 +114,7 @@ func newBalancerConfig() component.Config {
 	b.Resolver = resolverConfig{
 		Static: configoptional.Default(staticResolver{}),
 		DNS: configoptional.Default(dnsResolver{
-			Port:     members.DefaultPort,
+			Port:     loadbalance.DefaultPort,
 			Interval: 5 * time.Second,
 			Timeout:  time.Second,
 		}),

@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/otel/loadbalance"
-	"github.com/divvy-collector/divvy/otel/loadbalance/members"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -78,15 +77,15 @@ type memberFinder func(ctx context.Context, to *cell.Cell[loadbalance.Members])
 func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 	switch {
 	case r.Static.HasValue():
-		return newAddressFinder(members.List(r.Static.Get().Hostnames))
+		return newAddressFinder(loadbalance.StaticFinder(r.Static.Get().Hostnames))
 	case r.DNS.HasValue():
 		d := r.DNS.Get()
-		return newAddressFinder(members.DNS{Name: d.Hostname, Port: d.Port, Every: d.Interval, Timeout: d.Timeout})
+		return newAddressFinder(loadbalance.DNSFinder{Name: d.Hostname, Port: d.Port, Every: d.Interval, Timeout: d.Timeout})
 	case r.Kubernetes.HasValue():
 		return newAddressFinder(r.Kubernetes.Get().newFinder(env))
 	case r.CloudMap.HasValue():
 		c := r.CloudMap.Get()
-		return newAddressFinder(members.CloudMap{
+		return newAddressFinder(loadbalance.CloudMapFinder{
 			Namespace: c.Namespace,
 			Service:   c.Service,
 			Health:    c.Health,
@@ -100,7 +99,7 @@ func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 }
 
 // newAddressFinder returns a memberFinder that names each member by the address that f reports.
-func newAddressFinder(f members.Finder) memberFinder {
+func newAddressFinder(f loadbalance.Finder) memberFinder {
 	return func(ctx context.Context, to *cell.Cell[loadbalance.Members]) {
 		var last loadbalance.Members
 		f.Run(ctx, func(addresses []string, err error) {
@@ -145,7 +144,7 @@ func newClusterFinder(env kinds.Env, port string) memberFinder {
 
 // newFinder returns a finder for a Kubernetes service. The namespace defaults to the namespace of
 // this pod.
-func (r kubernetesResolver) newFinder(env kinds.Env) members.Finder {
+func (r kubernetesResolver) newFinder(env kinds.Env) loadbalance.Finder {
 	service, namespace, _ := strings.Cut(r.Service, ".")
 	if namespace == "" {
 		namespace = "default"
@@ -154,7 +153,7 @@ func (r kubernetesResolver) newFinder(env kinds.Env) members.Finder {
 		}
 	}
 
-	k := members.Kubernetes{Service: service, Namespace: namespace, Hostnames: r.Hostnames, Log: env.Log}
+	k := loadbalance.KubernetesFinder{Service: service, Namespace: namespace, Hostnames: r.Hostnames, Log: env.Log}
 	k.API = func() (*rest.Config, error) { return kube.Config{}.REST() }
 	for _, port := range r.Ports {
 		k.Ports = append(k.Ports, int(port))

@@ -13,5 +13,7 @@
 // different moments. A member that has left gets no spans, even if they started earlier. A trace
 // that spans a change is split; in divvy's own cluster the tail samplers join its parts.
 //
+// A [Finder] discovers members outside divvy's own cluster: by DNS, in Kubernetes or in AWS Cloud Map.
+//
 // Invariant: accepted data stays in a queue until a member has received it.
 package loadbalance

@@ -1,4 +1,4 @@
-package members
+package loadbalance
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// Kubernetes finds members by the endpoints of a service.
-type Kubernetes struct {
+// A KubernetesFinder finds members by the endpoints of a service.
+type KubernetesFinder struct {
 	API       func() (*rest.Config, error)
 	Service   string
 	Namespace string
@@ -32,7 +32,7 @@ type Kubernetes struct {
 const debounceInterval = 200 * time.Millisecond
 
 // Run watches the endpoints.
-func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
+func (k KubernetesFinder) Run(ctx context.Context, publish func([]string, error)) {
 	api, err := k.API()
 	if err != nil {
 		publish(nil, err)
@@ -99,7 +99,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 }
 
 // listAddresses returns the addresses of the ready endpoints in slices.
-func (k Kubernetes) listAddresses(slices []any) (all []string) {
+func (k KubernetesFinder) listAddresses(slices []any) (all []string) {
 	for _, item := range slices {
 		s, ok := item.(*discoveryv1.EndpointSlice)
 		if !ok {

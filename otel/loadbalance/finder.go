@@ -1,9 +1,4 @@
-// Package members discovers the destinations of a load-balancing exporter: by DNS, in Kubernetes or
-// in AWS Cloud Map.
-//
-// Each mechanism is a Finder. It publishes the host:port of all members whenever they change. If a
-// lookup fails it publishes the error, and the previous members remain valid.
-package members
+package loadbalance
 
 import (
 	"context"
@@ -14,19 +9,20 @@ import (
 	"time"
 )
 
-// A Finder publishes members until ctx is done. Each call of publish has a sorted list or an error.
+// A Finder publishes the host:port of all members whenever they change, until ctx is done. Each call
+// of publish has a sorted list or an error. After an error the previous members remain valid.
 type Finder interface {
 	Run(ctx context.Context, publish func(addresses []string, err error))
 }
 
-// A List is a static set of members.
-type List []string
+// A StaticFinder is a static set of members.
+type StaticFinder []string
 
 // DefaultPort is the port of OTLP over gRPC.
 const DefaultPort = "4317"
 
 // Run publishes the list once.
-func (l List) Run(ctx context.Context, publish func([]string, error)) {
+func (l StaticFinder) Run(ctx context.Context, publish func([]string, error)) {
 	var all []string
 	for _, address := range l {
 		if _, _, err := net.SplitHostPort(address); err != nil {
@@ -39,8 +35,8 @@ func (l List) Run(ctx context.Context, publish func([]string, error)) {
 	<-ctx.Done()
 }
 
-// DNS finds members by the addresses of a name.
-type DNS struct {
+// A DNSFinder finds members by the addresses of a name.
+type DNSFinder struct {
 	Name, Port string
 	Every      time.Duration
 	Timeout    time.Duration
@@ -48,13 +44,13 @@ type DNS struct {
 }
 
 // Run polls the addresses.
-func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
+func (d DNSFinder) Run(ctx context.Context, publish func([]string, error)) {
 	lookup := d.Lookup
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupIPAddr
 	}
 
-	poll(ctx, d.Every, d.Timeout, publish, func(ctx context.Context) ([]string, error) {
+	pollMembers(ctx, d.Every, d.Timeout, publish, func(ctx context.Context) ([]string, error) {
 		found, err := lookup(ctx, d.Name)
 		if err == nil && len(found) == 0 {
 			err = fmt.Errorf("%s has no addresses", d.Name)
@@ -68,8 +64,8 @@ func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
 	})
 }
 
-// poll calls lookup periodically, and publishes its errors and each changed result.
-func poll(
+// pollMembers calls lookup periodically, and publishes its errors and each changed result.
+func pollMembers(
 	ctx context.Context, every, timeout time.Duration,
 	publish func([]string, error), lookup func(context.Context) ([]string, error),
 ) {

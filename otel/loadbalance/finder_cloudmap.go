@@ -1,4 +1,4 @@
-package members
+package loadbalance
 
 import (
 	"bytes"
@@ -19,9 +19,9 @@ import (
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 )
 
-// CloudMap finds members by the instances of a service in AWS Cloud Map. It needs only one
+// A CloudMapFinder finds members by the instances of a service in AWS Cloud Map. It needs only one
 // operation, so it does not use the SDK's module for that service.
-type CloudMap struct {
+type CloudMapFinder struct {
 	Namespace, Service string
 	Health             string // HEALTHY, UNHEALTHY, ALL or HEALTHY_OR_ELSE_ALL
 	Port               int    // 0: the port of the instance
@@ -31,16 +31,16 @@ type CloudMap struct {
 }
 
 // Run polls the instances.
-func (c CloudMap) Run(ctx context.Context, publish func([]string, error)) {
-	poll(ctx, c.Every, c.Timeout, publish, c.discoverAddresses)
+func (c CloudMapFinder) Run(ctx context.Context, publish func([]string, error)) {
+	pollMembers(ctx, c.Every, c.Timeout, publish, c.discoverAddresses)
 }
 
-// A discoverResponse is the response of DiscoverInstances.
-type discoverResponse struct {
+// A cloudMapResponse is the response of DiscoverInstances.
+type cloudMapResponse struct {
 	Instances []struct{ Attributes map[string]string }
 }
 
-func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
+func (c CloudMapFinder) discoverAddresses(ctx context.Context) ([]string, error) {
 	settings, err := awsconfig.LoadDefaultConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read AWS settings: %w", err)
@@ -50,7 +50,7 @@ func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("query AWS Cloud Map: %w", err)
 	}
-	var a discoverResponse
+	var a cloudMapResponse
 	if err := json.Unmarshal(body, &a); err != nil {
 		return nil, fmt.Errorf("read the response of AWS Cloud Map: %w", err)
 	}
@@ -71,11 +71,11 @@ func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	return all, nil
 }
 
-// maxResponseBytes limits a response, which has at most a thousand instances.
-const maxResponseBytes = 8 << 20
+// maxCloudMapBytes limits a response, which has at most a thousand instances.
+const maxCloudMapBytes = 8 << 20
 
 // sendRequest signs and sends a DiscoverInstances request, and returns the response body.
-func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte, error) {
+func (c CloudMapFinder) sendRequest(ctx context.Context, settings aws.Config) ([]byte, error) {
 	request := map[string]any{
 		"NamespaceName": c.Namespace,
 		"ServiceName":   c.Service,
@@ -115,7 +115,7 @@ func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte,
 	}
 	defer resp.Body.Close()
 
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxCloudMapBytes))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %.200s", resp.Status, body)
 	}

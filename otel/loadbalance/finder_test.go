@@ -1,4 +1,4 @@
-package members
+package loadbalance
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func readFirstResult(t *testing.T, f Finder) string {
 }
 
 func TestListHasPorts(t *testing.T) {
-	if got, want := readFirstResult(t, List{"b", "a:1", "::1", "b:4317"}), "[[::1]:4317 a:1 b:4317] <nil>"; got != want {
+	if got, want := readFirstResult(t, StaticFinder{"b", "a:1", "::1", "b:4317"}), "[[::1]:4317 a:1 b:4317] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 }
@@ -46,7 +46,7 @@ func TestListHasPorts(t *testing.T) {
 func TestDNSPublishesChangedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		responses := [][]net.IPAddr{{{IP: net.IPv4(10, 0, 0, 2)}, {IP: net.IPv4(10, 0, 0, 1)}}, {{IP: net.IPv4(10, 0, 0, 1)}, {IP: net.IPv4(10, 0, 0, 2)}}, nil, {{IP: net.IPv4(10, 0, 0, 3)}}}
-		d := DNS{Name: "x", Port: "7", Every: 5 * time.Second, Timeout: time.Second, Lookup: func(context.Context, string) ([]net.IPAddr, error) {
+		d := DNSFinder{Name: "x", Port: "7", Every: 5 * time.Second, Timeout: time.Second, Lookup: func(context.Context, string) ([]net.IPAddr, error) {
 			next := responses[0]
 			responses = responses[min(1, len(responses)-1):]
 			return next, nil
@@ -73,7 +73,7 @@ func TestKubernetesFindsReadyEndpoints(t *testing.T) {
 			{Addresses: []string{"10.0.0.2"}, Conditions: discoveryv1.EndpointConditions{Ready: &no}},
 		},
 	})
-	k := Kubernetes{API: func() (*rest.Config, error) { return s.Config(), nil }, Service: "web", Namespace: "shop", Ports: []int{1, 2}, Log: slog.New(slog.DiscardHandler)}
+	k := KubernetesFinder{API: func() (*rest.Config, error) { return s.Config(), nil }, Service: "web", Namespace: "shop", Ports: []int{1, 2}, Log: slog.New(slog.DiscardHandler)}
 	if got, want := readFirstResult(t, k), "[10.0.0.1:1 10.0.0.1:2] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
@@ -101,7 +101,7 @@ func TestCloudMapDiscoversInstances(t *testing.T) {
 		fmt.Fprint(w, `{"Instances": [{"InstanceId": "i", "Attributes": {"AWS_INSTANCE_IPV4": "10.0.0.1", "AWS_INSTANCE_PORT": "9"}}, {"Attributes": {"AWS_INSTANCE_IPV4": "10.0.0.2"}}]}`)
 	}))
 	defer srv.Close()
-	c := CloudMap{Namespace: "n", Service: "s", Health: "HEALTHY", Every: time.Hour, Timeout: 10 * time.Second, Endpoint: srv.URL}
+	c := CloudMapFinder{Namespace: "n", Service: "s", Health: "HEALTHY", Every: time.Hour, Timeout: 10 * time.Second, Endpoint: srv.URL}
 	if got, want := readFirstResult(t, c), "[10.0.0.1:9 10.0.0.2:4317] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
