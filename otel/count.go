@@ -97,7 +97,7 @@ func countInput[D any](ctx context.Context, c *inputCounter, data D, consume fun
 // errors of a memory_limiter, which filters, are its own.
 func (c *inputCounter) isTemporary(ctx context.Context, err error) bool {
 	isNotRunning := errors.Is(err, ErrNotStarted) || errors.Is(err, errStopped)
-	if ctx.Err() != nil || IsMemoryError(err) || isNotRunning {
+	if ctx.Err() != nil || isMemoryError(err) || isNotRunning {
 		return true
 	}
 	return c.role != Filters && !consumererror.IsPermanent(err)

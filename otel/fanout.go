@@ -69,7 +69,7 @@ func MakeErrorsPermanent[D any](process func(context.Context, D) error) func(con
 	return func(ctx context.Context, data D) error {
 		err := process(ctx, data)
 		_, isDownstream := errors.AsType[downstreamError](err)
-		if err == nil || isDownstream || IsMemoryError(err) {
+		if err == nil || isDownstream || isMemoryError(err) {
 			return err
 		}
 		return consumererror.NewPermanent(err)

@@ -31,8 +31,8 @@ func ConvertRequestError(err error) *status.Status {
 	return status.New(codes.InvalidArgument, err.Error())
 }
 
-// IsMemoryError reports whether err is the status of a *memory.Error.
-func IsMemoryError(err error) bool {
+// isMemoryError reports whether err is the status of a *memory.Error.
+func isMemoryError(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.ResourceExhausted
 }

@@ -1,6 +1,6 @@
 // Package otelcol adapts components of the OpenTelemetry Collector ("upstream") to the pipeline.
 // They need no individual adapters: the arguments are derived from the upstream configuration (see
-// schema), and package otel runs the component.
+// schema), and package otel/runner runs the component.
 //
 //	factory's default configuration ─► schema ─► type of the arguments
 //	block ─► arguments ─► values ─► factory's configuration ─► its own checks

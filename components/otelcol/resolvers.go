@@ -80,7 +80,12 @@ func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 		return newAddressFinder(loadbalance.StaticFinder(r.Static.Get().Hostnames))
 	case r.DNS.HasValue():
 		d := r.DNS.Get()
-		return newAddressFinder(loadbalance.DNSFinder{Name: d.Hostname, Port: d.Port, Every: d.Interval, Timeout: d.Timeout})
+		return newAddressFinder(loadbalance.DNSFinder{
+			Name:    d.Hostname,
+			Port:    d.Port,
+			Every:   d.Interval,
+			Timeout: d.Timeout,
+		})
 	case r.Kubernetes.HasValue():
 		return newAddressFinder(r.Kubernetes.Get().newFinder(env))
 	case r.CloudMap.HasValue():

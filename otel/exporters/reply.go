@@ -36,7 +36,8 @@ func newReporter(set exporter.Settings, signals ...wire.Signal) reporter {
 
 // acceptRequest returns the reply for a request that was sent without its dropped items.
 func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropped int, reason error) otel.Reply {
-	if sent, err := r.MeterProvider.Meter("divvy").Int64Counter(instrument.SentPrefix + request.Signal.Items()); err == nil {
+	name := instrument.SentPrefix + request.Signal.Items()
+	if sent, err := r.MeterProvider.Meter("divvy").Int64Counter(name); err == nil {
 		sent.Add(ctx, int64(request.Items-dropped), metric.WithAttributes(attribute.String("exporter", r.ID.String())))
 	}
 

@@ -21,7 +21,9 @@ type deliveryCounters struct {
 }
 
 // newDeliveryCounters registers the metrics of a Store that has these queues.
-func newDeliveryCounters(registry prometheus.Registerer, exporter string, queues func() []*signalQueue) *deliveryCounters {
+func newDeliveryCounters(
+	registry prometheus.Registerer, exporter string, queues func() []*signalQueue,
+) *deliveryCounters {
 	t := &deliveryCounters{failed: map[wire.Signal]*prometheus.CounterVec{}}
 	metrics := promauto.With(registry)
 	for _, signal := range wire.Signals {
