@@ -28,7 +28,7 @@
 // requests or has told it to wait, or it waits for a third node. Otherwise the node waits until it
 // has reached the receiver for Policy.PeerTimeout in total, and then bypasses the peer. For a peer
 // that has fallen silent without a clean stop, it waits no longer than that peer's backlog was old.
-// A peer's first restart counts as activity. If a peer is short of CPU time while this node and the
+// A peer's first restart counts as activity. If a peer is paused repeatedly while this node and the
 // receiver are fast, it is active only while it delivers at least half as fast as it has collected.
 // Its timeout is a quarter of the age of its backlog.
 //
@@ -42,4 +42,8 @@
 // to a catch-up.
 //
 // The order is exact while the clocks of two nodes differ by less than half a second.
+//
+// # Changing the rules
+//
+// The rules interact, and a wrong bypass loses data. So a new rule must replace an old one.
 package order

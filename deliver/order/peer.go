@@ -27,7 +27,7 @@ type peer struct {
 	moved     time.Time // when its head last changed
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
 	keptPace  time.Time // when it last delivered at least half as fast as it had collected
-	isStarved bool      // it has a backlog and is short of CPU time, unlike this node
+	isStarved bool      // it has a backlog and is paused repeatedly, unlike this node
 	restarted bool      // it has restarted at this head; further restarts are no activity
 
 	waited   time.Time     // start of the wait for it

@@ -59,7 +59,7 @@ func ForSamples(window time.Duration) Policy {
 type Local struct {
 	Policy
 	Peers        []string
-	Starved      []string  // the nodes that are short of CPU time; may include this one
+	Starved      []string  // the nodes that are paused repeatedly; may include this one
 	Head         time.Time // zero: the queue is empty
 	Changed      time.Time // see Barriers.FindChange
 	Items, Bytes int64
@@ -67,7 +67,7 @@ type Local struct {
 	MayRelay     bool
 	Relaying     bool
 	IsCutOff     bool // the records wait in other queues, none of which gets a response
-	IsOverloaded bool // the cluster is large and short of CPU time
+	IsOverloaded bool // the cluster is large, and its nodes are being paused
 	HasGuests    bool // some records are of another node
 	IsUnmoved    bool // see Barriers.FindChange
 	UsesDeputies bool // see MaxDirectPeers; all peers must have the queue

@@ -143,7 +143,7 @@ type Env struct {
 	// nodes. It may be nil.
 	IsOverloaded func() bool
 
-	// ListStarved returns the nodes that are known to be short of CPU time. It may be nil.
+	// ListStarved returns the nodes that are known to be paused repeatedly. It may be nil.
 	ListStarved func() []string
 
 	// HandOver passes a request to the instance of the same ID on another node, and returns its

@@ -35,7 +35,7 @@ func (d *detector) suspectSilentPeers(now time.Time, delay time.Duration) {
 		switch {
 		case p.hasDeparted(now):
 			continue
-		case delay > 0 && d.ticks.isStarved(now):
+		case delay > 0 && d.ticks.hasLateTicks(now):
 			// If each delay restarted the timeout, a dead peer would keep its targets for ever.
 			p.seenAt = minNonZeroTime(p.seenAt.Add(delay), now)
 		case delay > 0:

@@ -155,7 +155,7 @@ func (r *Roster) trackIgnoredPauses(now time.Time, delay time.Duration) {
 	switch {
 	case delay > lateTick:
 		r.contact.recordPause(now)
-	case delay == 0 && r.ticks.isStarved(now) && slices.ContainsFunc(r.watch.watched, isPaused):
+	case delay == 0 && r.ticks.hasLateTicks(now) && slices.ContainsFunc(r.watch.watched, isPaused):
 		r.slowPeerAt = now
 	}
 }

@@ -18,12 +18,13 @@ const (
 	starvedTimeout = 4
 )
 
-// A tickLog finds a shortage of CPU time from the intervals between the calls of Tick.
+// A tickLog finds pauses from the intervals between the calls of Tick. The failure detector reacts to them
+// sooner than [Roster.IsStarved].
 type tickLog struct {
-	tickedAt  time.Time
-	lateAt    time.Time     // of the latest tick that was late
-	starvedAt time.Time     // of the latest one that followed another late one
-	delays    time.Duration // the sum of the results of recordTick in that series of late ticks
+	tickedAt   time.Time
+	lateAt     time.Time     // of the latest tick that was late
+	repeatedAt time.Time     // of the latest one that followed another late one
+	delays     time.Duration // the sum of the results of recordTick in that series of late ticks
 
 	slowPeer   string // the latest peer of a large cluster that seemed dead, and was not
 	slowPeerAt time.Time
@@ -42,7 +43,7 @@ func (l *tickLog) recordTick(now time.Time) (excess time.Duration) {
 
 	// A single pause may be chance, such as the migration of a virtual machine.
 	if now.Sub(l.lateAt).Abs() < starvationPeriod {
-		l.starvedAt = now
+		l.repeatedAt = now
 	} else {
 		l.delays = 0
 	}
@@ -52,7 +53,9 @@ func (l *tickLog) recordTick(now time.Time) (excess time.Duration) {
 	return excess
 }
 
-func (l *tickLog) isStarved(now time.Time) bool { return now.Sub(l.starvedAt).Abs() < starvationPeriod }
+func (l *tickLog) hasLateTicks(now time.Time) bool {
+	return now.Sub(l.repeatedAt).Abs() < starvationPeriod
+}
 
 // recordSlowPeer records that a peer of a large cluster has seemed dead. The scheduler of a busy host favours
 // idle processes, so this node may notice a shortage only by its peers.
@@ -72,9 +75,9 @@ func (r *Roster) recordSlowPeer(now time.Time, name string) {
 	l.slowPeerAt = now
 }
 
-// isStrained reports whether this node or several of its peers are short of CPU time.
+// isStrained reports whether this node or several of its peers are being paused.
 func (l *tickLog) isStrained(now time.Time) bool {
-	return l.isStarved(now) || now.Sub(l.strainedAt).Abs() < starvationPeriod
+	return l.hasLateTicks(now) || now.Sub(l.strainedAt).Abs() < starvationPeriod
 }
 
 // stretch returns a timeout, which is longer under strain.
@@ -85,8 +88,11 @@ func (l *tickLog) stretch(now time.Time, timeout time.Duration) time.Duration {
 	return timeout
 }
 
-// IsOverloaded reports whether this is a large cluster that is short of CPU time. A message to all peers would
+// IsOverloaded reports whether this is a large cluster whose nodes are being paused. A message to all peers would
 // then delay further nodes.
+//
+// A used-up CPU limit must not count. An overloaded cluster gives up the order of recent samples, and all nodes
+// reach their limits just when they need that order: in a catch-up, or before a node is added.
 func (r *Roster) IsOverloaded(now time.Time) bool {
 	return r.watch.isLarge() && r.ticks.isStrained(now)
 }
@@ -95,8 +101,11 @@ func (r *Roster) IsOverloaded(now time.Time) bool {
 const minReportedDelays = 2 * time.Second
 
 // IsStarved reports whether this node has repeatedly had to wait for CPU time, for seconds in total.
+//
+// A used-up CPU limit must not count, although it is a shortage of CPU time too. Peers bypass the backlog of a
+// starved node within seconds, also if it only waits for the receiver, and a node at its limit may be healthy.
 func (r *Roster) IsStarved(now time.Time) bool {
-	return r.ticks.isStarved(now) && r.ticks.delays >= minReportedDelays
+	return r.ticks.hasLateTicks(now) && r.ticks.delays >= minReportedDelays
 }
 
 // ListStarved returns the nodes, including this one and dead ones, that were starved when they were last heard.

@@ -29,7 +29,7 @@ func (m *clusterMember) newAdviser(configHash func() string) *balancer.Adviser {
 		Costs:         m.inventory.listCosts,
 		Behind:        m.inventory.measureMoveBacklog,
 		Fault:         m.describeFault,
-		IsStarved:     func() bool { return len(m.cpuFaults.List()) > 0 },
+		IsStarved:     m.isShortOfCPU,
 		TargetSummary: m.inventory.listSharedTargetSummaries,
 		Capacity:      containerMemory,
 		ConfigHash:    configHash,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
@@ -18,6 +19,12 @@ const (
 	// exhaustedShare leaves room for the moments in which a throttled process waits for the network.
 	exhaustedShare = 0.9
 )
+
+// isShortOfCPU reports whether the status of this node has a shortage of CPU time, from pauses or from its limit.
+func (m *clusterMember) isShortOfCPU() bool {
+	isShortage := func(c condition.Condition) bool { return c.Code == condition.CPUShortage }
+	return slices.ContainsFunc(m.listConditions(), isShortage)
+}
 
 // watchCPULimit reports it while this process uses up its CPU limit, until ctx is done. The kernel then pauses
 // it too briefly for the membership to notice.
