@@ -36,7 +36,7 @@ type AlertsConfig struct {
 }
 
 // Alerts synchronises one tenant's Alertmanager configuration with a Base and AlertmanagerConfig
-// objects. Only one may run at a time, so run Write as a once.Task.
+// objects. Only one may run at a time, so run Write in singleton.Tasks.
 //
 // An Alertmanager accepts or rejects the configuration as a whole, and its error does not always
 // identify the invalid part. After a rejection, the changes are therefore bisected to find the

@@ -31,7 +31,7 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// A Writer synchronises rules to a ruler. Only one may run at a time, so run Write as a once.Task.
+// A Writer synchronises rules to a ruler. Only one may run at a time, so run Write in singleton.Tasks.
 type Writer struct {
 	statusTracker
 	cfg   Config

@@ -7,7 +7,7 @@
 // sent therefore determines exactly which events are new: it distinguishes events within one
 // second, and filters out the duplicates in a list.
 //
-// In a cluster, each configured namespace is a once.Task; without a list of namespaces, one task
+// In a cluster, each configured namespace is one of singleton.Tasks; without a list of namespaces, one task
 // covers all. The next owner resumes from the cursor. The successors of a killed node resume from a
 // position that had been delivered a few seconds earlier. They resend later events with the same
 // timestamp and text, so Loki stores them once.
