@@ -39,7 +39,7 @@ type Fleet interface {
 
 // A dropFinder is a Fleet that finds the targets that rules drop.
 type dropFinder interface {
-	FindDropped(context.Context, report.Query) report.Dropped
+	FindDropped(context.Context, fleet.TargetQuery) report.Dropped
 }
 
 // A shapeSampler is a Fleet that lists the shapes of the series of all nodes.
@@ -209,7 +209,7 @@ func withTargetParams[T any](query func(context.Context, string, owner.Key) (T, 
 // fleetLogs returns a page of the fleet's log sources.
 func (s *Server) fleetLogs(r *http.Request) (any, error) {
 	v := r.URL.Query()
-	q := report.LogQuery{Text: v.Get("q"), Component: v.Get("component"), Node: v.Get("node"), State: v.Get("state")}
+	q := fleet.LogQuery{Text: v.Get("q"), Component: v.Get("component"), Node: v.Get("node"), State: v.Get("state")}
 	if err := parseIntParams(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit}); err != nil {
 		return nil, err
 	}
@@ -274,8 +274,8 @@ func (s *Server) fleetSurvey(r *http.Request, fleet surveyor) (any, error) {
 }
 
 // parseTargetQuery parses the filter, order and page of a target list.
-func parseTargetQuery(v url.Values) (q report.Query, err error) {
-	q = report.Query{
+func parseTargetQuery(v url.Values) (q fleet.TargetQuery, err error) {
+	q = fleet.TargetQuery{
 		Text:      v.Get("q"),
 		Matchers:  v.Get("l"),
 		Component: v.Get("component"),

@@ -6,6 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // Balances holds the item counts of components, summed over all nodes. It is the response of
@@ -20,14 +21,14 @@ type Balances struct {
 // Balances returns the balances that q selects.
 func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
 	q = q.Normalize(r.cfg.Now())
-	req := request{Want: wantBalance, Balance: q}
-	polled := pollAll(ctx, r.poller, req, func() []accounting.Balance { return r.listBalances(q) })
+	req := poll.Request{Want: poll.WantBalance, Balance: q}
+	polled := poll.All(ctx, r.poller, req, func() []accounting.Balance { return r.listBalances(q) })
 
 	return Balances{
-		Nodes:      len(polled.responses),
+		Nodes:      len(polled.Responses),
 		Window:     q.Window,
-		Components: accounting.Merge(polled.values()),
-		Silent:     fleet.NonNil(polled.silent),
+		Components: accounting.Merge(polled.Values()),
+		Silent:     fleet.NonNil(polled.Silent),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -51,12 +52,12 @@ func BenchmarkPageCold(b *testing.B) {
 	a := w.nodes["a"]
 	for b.Loop() {
 		for _, h := range w.nodes {
-			h.local.inventory = cachedValue[inventory]{}
-			h.table.rows = cachedValue[targetTable]{}
+			h.local.inventory = poll.Cached[inventory]{}
+			h.table.rows = poll.Cached[targetTable]{}
 			h.pager.pages.entries = nil
 			h.pager.parts.entries = nil
 		}
-		p, err := a.Targets(context.Background(), Query{Text: "pod-99", Sort: "-samples"})
+		p, err := a.Targets(context.Background(), fleet.TargetQuery{Text: "pod-99", Sort: "-samples"})
 		if err != nil || p.Total != 10_000 || len(p.Targets) != 50 {
 			b.Fatal(p.Total, len(p.Targets), err)
 		}
@@ -70,13 +71,13 @@ func BenchmarkOpenPage(b *testing.B) {
 			w := newBenchCluster(b, n, "a")
 			a := w.nodes["a"]
 			for b.Loop() {
-				a.local.inventory = cachedValue[inventory]{}
-				a.local.summary = cachedValue[inventory]{}
-				a.nodes = cachedValue[pollResult[fleet.Node]]{}
+				a.local.inventory = poll.Cached[inventory]{}
+				a.local.summary = poll.Cached[inventory]{}
+				a.nodes = poll.Cached[poll.Result[fleet.Node]]{}
 				a.pager.pages.entries = nil
 				a.pager.parts.entries = nil
 				a.Fleet(b.Context())
-				p, err := a.Targets(b.Context(), Query{Sort: "health"})
+				p, err := a.Targets(b.Context(), fleet.TargetQuery{Sort: "health"})
 				if err != nil || p.Total != n || len(p.Targets) != 50 {
 					b.Fatal(p.Total, len(p.Targets), err)
 				}
@@ -94,7 +95,7 @@ func BenchmarkPageWarm(b *testing.B) {
 	a.applyConfig()
 	for b.Loop() {
 		a.pager.pages.entries, a.pager.parts.entries = nil, nil
-		if _, err := a.Targets(context.Background(), Query{Matchers: `{app=~"app-1.*"}`, Sort: "-duration"}); err != nil {
+		if _, err := a.Targets(context.Background(), fleet.TargetQuery{Matchers: `{app=~"app-1.*"}`, Sort: "-duration"}); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -138,8 +139,8 @@ func BenchmarkCompareTargets(b *testing.B) {
 		}
 	}
 	a := w.nodes["a"]
-	brief := pollAll(context.Background(), a.poller, request{Want: wantBrief}, a.briefs.buildBrief)
-	c := groupDigests(brief.responses, a.view.Load(), time.Now())[component]
+	brief := poll.All(context.Background(), a.poller, poll.Request{Want: poll.WantBrief}, a.briefs.buildBrief)
+	c := groupDigests(brief.Responses, a.view.Load(), time.Now())[component]
 	comparer := targetComparer{cfg: &a.cfg, poller: a.poller, local: a.local}
 	for b.Loop() {
 		if j, ok := comparer.compareTargets(context.Background(), c); !ok || j.Targets != 10_000 || len(j.Places) != 10_000 {

@@ -8,6 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically
@@ -24,7 +25,7 @@ type brief struct {
 // A briefExchange builds this node's brief and collects the briefs of its peers. Only Run collects.
 type briefExchange struct {
 	cfg     *Config
-	poller  *poller
+	poller  *poll.Poller
 	local   *localTargets
 	outages *outageTracker
 

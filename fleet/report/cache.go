@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // Each node publishes the checksum of its brief, which its pulses carry to its watchers. While no
@@ -19,7 +20,7 @@ const minCachedPeers = 5
 
 // A briefCache has the briefs of one poll, of which the first is this node's.
 type briefCache struct {
-	briefs    []nodeResponse[brief]
+	briefs    []poll.Response[brief]
 	checksums []uint64
 }
 
@@ -41,7 +42,7 @@ func (c briefCache) isCurrent(peers []fleet.Peer, lookUp func(node string) uint6
 
 	for i := range peers {
 		name := peers[i].Name
-		if c.briefs[i+1].node != name || c.checksums[i+1] != lookUp(name) {
+		if c.briefs[i+1].Node != name || c.checksums[i+1] != lookUp(name) {
 			return false
 		}
 	}
@@ -49,19 +50,19 @@ func (c briefCache) isCurrent(peers []fleet.Peer, lookUp func(node string) uint6
 }
 
 // pollWatched returns the briefs of this node and of the watched peers.
-func (e *briefExchange) pollWatched(ctx context.Context, peers []fleet.Peer) pollResult[brief] {
+func (e *briefExchange) pollWatched(ctx context.Context, peers []fleet.Peer) poll.Result[brief] {
 	c := e.cache
 	if c.isCurrent(peers, e.cfg.LookUpChecksum) && c.checksums[0] == e.buildBrief().computeChecksum() {
-		return pollResult[brief]{responses: slices.Clone(c.briefs)}
+		return poll.Result[brief]{Responses: slices.Clone(c.briefs)}
 	}
 
-	briefs := pollPeers(ctx, e.poller, peers, request{Want: wantBrief}, e.buildBrief)
+	briefs := poll.Peers(ctx, e.poller, peers, poll.Request{Want: poll.WantBrief}, e.buildBrief)
 
 	var next briefCache
 	if e.cfg.LookUpChecksum != nil && len(peers) >= minCachedPeers {
-		next.briefs = slices.Clone(briefs.responses)
-		for _, s := range briefs.responses {
-			next.checksums = append(next.checksums, s.value.computeChecksum())
+		next.briefs = slices.Clone(briefs.Responses)
+		for _, s := range briefs.Responses {
+			next.checksums = append(next.checksums, s.Value.computeChecksum())
 		}
 	}
 	e.cache = next
@@ -79,7 +80,7 @@ func (e *briefExchange) publishOverview(own brief, o overview) {
 }
 
 // rulesOutOutages reports whether the briefs of peers replace a poll of their failing targets.
-func rulesOutOutages(peers []nodeResponse[brief]) bool {
-	mayHaveOutages := func(s nodeResponse[brief]) bool { return s.value.HasOutages }
+func rulesOutOutages(peers []poll.Response[brief]) bool {
+	mayHaveOutages := func(s poll.Response[brief]) bool { return s.Value.HasOutages }
 	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, mayHaveOutages)
 }

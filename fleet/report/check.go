@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 const (
@@ -49,7 +50,7 @@ type checker struct {
 	hasSeenRollout bool
 }
 
-func newChecker(cfg *Config, p *poller, local *localTargets, briefs *briefExchange) *checker {
+func newChecker(cfg *Config, p *poll.Poller, local *localTargets, briefs *briefExchange) *checker {
 	comparer := &targetComparer{cfg: cfg, poller: p, local: local}
 	return &checker{
 		cfg:      cfg,
@@ -69,8 +70,8 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 
 	now := c.cfg.Now()
 	view := c.cfg.View.Load()
-	result = checkResult{at: now, scope: scope, coverage: []fleet.Coverage{}, silent: countSilent(polled.silent)}
-	result.drift = c.drift.checkConfigs(now, polled.responses)
+	result = checkResult{at: now, scope: scope, coverage: []fleet.Coverage{}, silent: countSilent(polled.Silent)}
+	result.drift = c.drift.checkConfigs(now, polled.Responses)
 	c.hasSeenRollout = c.hasSeenRollout || !c.drift.since.IsZero()
 	result.hasSeenRollout = c.hasSeenRollout
 
@@ -80,7 +81,7 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 		result.drift = nil
 	}
 
-	digests := groupDigests(polled.responses, view, now)
+	digests := groupDigests(polled.Responses, view, now)
 	addPeaks(digests, c.briefs.overview.Load().Peaks)
 	c.coverage.dropVanished(digests)
 	result.pairs = c.pairs.checkPairs(ctx, digests)
@@ -103,11 +104,11 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 	c.coverage.last = now
 
 	// The limit applies last, so that no fault can raise the rate of requests.
-	limit := c.findMinDelay(scope, len(polled.responses)+result.silent, isChurning)
+	limit := c.findMinDelay(scope, len(polled.Responses)+result.silent, isChurning)
 	if result.silent == 0 {
 		limit = max(limit, min(delayPerPollTime*pollTime, maxCheckInterval))
 	}
-	return result, max(min(untilNext(c.cfg.Now(), interval), recheck), limit)
+	return result, max(min(poll.UntilNext(c.cfg.Now(), interval), recheck), limit)
 }
 
 // findMinDelay returns the least time until the next check, after one that has polled so many nodes.
@@ -129,10 +130,4 @@ func countSilent(silent []fleet.Silent) (n int) {
 		}
 	}
 	return n
-}
-
-// untilNext returns the time until the next multiple of every. Aligned polls from different nodes
-// share one cached inventory.
-func untilNext(now time.Time, every time.Duration) time.Duration {
-	return every - time.Duration(now.UnixNano()%int64(every))
 }

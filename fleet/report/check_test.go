@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // waitFor waits for cond to become true, and fails the test if that takes longer
@@ -212,7 +213,7 @@ func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 		if c := w.coverage("a"); c.Unowned != 30 {
 			t.Errorf("%+v", c)
 		}
-		page, err := w.nodes["a"].Targets(t.Context(), Query{})
+		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
 		if err != nil || page.Targets[0].Owner != "" || page.Targets[0].Why != "fewer than 3 nodes serve, so none scrapes" {
 			t.Errorf("%+v, %v", page.Targets[0], err)
 		}
@@ -264,15 +265,15 @@ func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 		c.stopped.Store(true)
 		begin := time.Now()
 		f := w.nodes["a"].Fleet(t.Context())
-		if took := time.Since(begin); took > requestTimeout+10*time.Millisecond {
+		if took := time.Since(begin); took > poll.Timeout+10*time.Millisecond {
 			t.Errorf("status took %s", took)
 		}
 		if len(f.Nodes) != 2 || len(f.Silent) != 1 || f.Silent[0].Name != "c" || f.Silent[0].Reason != "no answer within 2s" {
 			t.Errorf("%+v", f)
 		}
 		begin = time.Now()
-		page, err := w.nodes["a"].Targets(t.Context(), Query{Owner: "c", Limit: 100})
-		if took := time.Since(begin); err != nil || took > requestTimeout+10*time.Millisecond {
+		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Owner: "c", Limit: 100})
+		if took := time.Since(begin); err != nil || took > poll.Timeout+10*time.Millisecond {
 			t.Errorf("targets took %s, %v", took, err)
 		}
 		if page.Total != 30 || page.Matched == 0 || len(page.Silent) != 1 {
@@ -317,7 +318,7 @@ func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 		w.setTargets(func(string) []string { return newAddresses(30) })
 		for range 10 {
 			go w.nodes["a"].Fleet(t.Context())
-			go w.nodes["a"].Targets(t.Context(), Query{})
+			go w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
 			go w.nodes["a"].Events(t.Context())
 		}
 		synctest.Wait()
@@ -325,7 +326,7 @@ func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 		if got := w.nodes["b"].requests; got != 3 {
 			t.Errorf("b received %d requests; want 3", got)
 		}
-		time.Sleep(cacheTTL)
+		time.Sleep(poll.CacheTTL)
 		w.nodes["a"].Fleet(t.Context())
 		if got := w.nodes["b"].requests; got != 4 {
 			t.Errorf("b received %d requests after a second; want 4", got)

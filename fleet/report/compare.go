@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -93,14 +94,14 @@ func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 // and Marks.
 type targetComparer struct {
 	cfg    *Config
-	poller *poller
+	poller *poll.Poller
 	local  *localTargets
 }
 
 // compareTargets fetches an OwnerTable from each group of agreeing nodes and computes the coverage. It
 // returns false if it gets fewer than two OwnerTables.
 func (t *targetComparer) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
 
 	ownerTables := t.fetchOwnerTables(ctx, c)
@@ -149,11 +150,11 @@ func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDiges
 			case o.hash == "": // these nodes have no targets
 				ownerTables[i] = t.local.buildOwnerTable(nil)
 			default:
-				req := request{Want: wantOwnerTable, Component: c.component}
+				req := poll.Request{Want: poll.WantOwnerTable, Component: c.component}
 				if c.partner != "" {
 					req.Partner = t.cfg.Self
 				}
-				ownerTables[i], errs[i] = sendRequest[coverage.OwnerTable](ctx, t.poller, t.chooseSource(nodes[o]), req)
+				ownerTables[i], errs[i] = poll.Send[coverage.OwnerTable](ctx, t.poller, t.chooseSource(nodes[o]), req)
 			}
 			ownerTables[i].Nodes = nodes[o]
 		})
@@ -199,8 +200,8 @@ func (t *targetComparer) fetchMarks(
 			if slices.Contains(ownerTables[n].Nodes, t.cfg.Self) {
 				marks[n] = t.local.listMarks(component, keys)
 			} else {
-				req := request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
-				marks[n], err = sendRequest[[]coverage.Mark](ctx, t.poller, t.chooseSource(ownerTables[n].Nodes), req)
+				req := poll.Request{Want: poll.WantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
+				marks[n], err = poll.Send[[]coverage.Mark](ctx, t.poller, t.chooseSource(ownerTables[n].Nodes), req)
 			}
 			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -35,7 +36,7 @@ type targetHistory struct {
 
 // Detail returns the details of one target. The error is an *UnknownTarget.
 func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) (Detail, error) {
-	page, err := r.Targets(ctx, Query{Component: component, Key: key})
+	page, err := r.Targets(ctx, fleet.TargetQuery{Component: component, Key: key})
 	if err != nil || len(page.Targets) == 0 || key == 0 {
 		return Detail{}, &UnknownTarget{component, key}
 	}
@@ -54,16 +55,16 @@ func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) 
 
 // addTargetHistory completes d with the history from this node, the owner and the previous owner.
 func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
 
-	req := request{Want: wantPast, Component: d.Component, Key: d.Key}
+	req := poll.Request{Want: poll.WantPast, Component: d.Component, Key: d.Key}
 	histories := []targetHistory{r.readTargetHistory(req)}
 	for _, node := range listHistoryNodes(d, histories[0].Known) {
 		if node == "" || node == r.cfg.Self {
 			continue
 		}
-		if p, err := sendRequest[targetHistory](ctx, r.poller, fleet.Peer{Name: node}, req); err == nil {
+		if p, err := poll.Send[targetHistory](ctx, r.poller, fleet.Peer{Name: node}, req); err == nil {
 			histories = append(histories, p)
 		}
 	}
@@ -100,7 +101,7 @@ func listHistoryNodes(d *Detail, isKnownHere bool) []string {
 }
 
 // readTargetHistory returns this node's history of the target in req.
-func (r *Reporter) readTargetHistory(req request) targetHistory {
+func (r *Reporter) readTargetHistory(req poll.Request) targetHistory {
 	var p targetHistory
 	if r.cfg.Discovered != nil {
 		p.Discovered, p.Known = r.cfg.Discovered(req.Component, req.Key)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // maxChanges is the number of differences that a Drift lists.
@@ -15,7 +16,7 @@ const maxChanges = 20
 // A configDiffCache fetches and holds the differences between pairs of configurations.
 type configDiffCache struct {
 	cfg    *Config
-	poller *poller
+	poller *poll.Poller
 
 	known atomic.Pointer[map[[2]string][]configdiff.Change] // by the two hashes
 }
@@ -46,7 +47,7 @@ func (c *configDiffCache) addTo(f *fleet.Status) {
 
 // fetchDifferences requests the configurations of nodes that differ, once for each pair of them.
 func (c *configDiffCache) fetchDifferences(ctx context.Context, drift []fleet.Drift, nodes []fleet.Node) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
 
 	known := map[[2]string][]configdiff.Change{}
@@ -67,11 +68,11 @@ func (c *configDiffCache) fetchDifferences(ctx context.Context, drift []fleet.Dr
 // does not respond.
 func (c *configDiffCache) compareNodes(ctx context.Context, a, b string) (_ []configdiff.Change, ok bool) {
 	peers := slices.DeleteFunc(c.cfg.ListLivePeers(), func(p fleet.Peer) bool { return p.Name != a && p.Name != b })
-	polled := pollPeers(ctx, c.poller, peers, request{Want: wantConfig}, c.readConfigText)
+	polled := poll.Peers(ctx, c.poller, peers, poll.Request{Want: poll.WantConfig}, c.readConfigText)
 
 	texts := map[string]*configdiff.Block{}
-	for _, s := range polled.responses {
-		texts[s.node] = &s.value
+	for _, s := range polled.Responses {
+		texts[s.Node] = &s.Value
 	}
 	if texts[a] == nil || texts[b] == nil {
 		return nil, false

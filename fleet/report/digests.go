@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // componentDigests holds the digests that the serving nodes report for one component.
@@ -32,7 +33,7 @@ type nodeDigest struct {
 
 // groupDigests groups the digests in the briefs by component. It omits nodes that do not serve,
 // because they own no targets.
-func groupDigests(polled []nodeResponse[brief], view owner.View, now time.Time) map[string]*componentDigests {
+func groupDigests(polled []poll.Response[brief], view owner.View, now time.Time) map[string]*componentDigests {
 	serving := map[string]bool{}
 	for _, m := range view.Members() {
 		if !now.Before(m.From) && (m.Until.IsZero() || now.Before(m.Until)) {
@@ -42,7 +43,7 @@ func groupDigests(polled []nodeResponse[brief], view owner.View, now time.Time) 
 
 	all := map[string]*componentDigests{}
 	for _, s := range polled {
-		for _, d := range s.value.Digests {
+		for _, d := range s.Value.Digests {
 			c := all[d.Component]
 			if c == nil {
 				c = &componentDigests{component: d.Component, view: view}
@@ -58,18 +59,18 @@ func groupDigests(polled []nodeResponse[brief], view owner.View, now time.Time) 
 		}
 	}
 
-	compareNames := func(a, b nodeResponse[brief]) int { return cmp.Compare(a.node, b.node) }
+	compareNames := func(a, b poll.Response[brief]) int { return cmp.Compare(a.Node, b.Node) }
 	for _, s := range slices.SortedFunc(slices.Values(polled), compareNames) {
-		if !serving[s.node] {
+		if !serving[s.Node] {
 			continue
 		}
 
-		own := make(map[string]fleet.Digest, len(s.value.Digests))
-		for _, d := range s.value.Digests {
+		own := make(map[string]fleet.Digest, len(s.Value.Digests))
+		for _, d := range s.Value.Digests {
 			own[d.Component] = d
 		}
 		for id, c := range all {
-			c.nodes = append(c.nodes, nodeDigest{node: s.node, view: s.value.View, Digest: own[id]})
+			c.nodes = append(c.nodes, nodeDigest{node: s.Node, view: s.Value.View, Digest: own[id]})
 		}
 	}
 	return all

@@ -12,7 +12,7 @@
 // Three results are derived from the responses: coverage, whether each target of each component is
 // scraped by exactly one node (package coverage); drift, whether all nodes run the same
 // configuration; and the verdict, a list of all problems as sentences. Run updates the first two in
-// the background, and records a timeline of cluster events. The protocol is in wire.go.
+// the background, and records a timeline of cluster events. Package poll has the protocol.
 //
 // # Coverage
 //
@@ -45,7 +45,6 @@
 // A Reporter passes queries and the requests of peers to parts that own their state. They read the
 // same Config, and none of them calls the Reporter's methods.
 //
-//	poller           selects peers and sends requests to them
 //	localTargets     caches this node's targets, and derives digests and load from them
 //	briefExchange    builds this node's brief, and collects and caches the briefs of peers
 //	checker          derives coverage and drift from briefs, with a targetComparer and a pairChecker

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 const (
@@ -25,10 +26,10 @@ type driftTracker struct {
 
 // checkConfigs compares the configuration hashes. It returns the differences that no rollout
 // explains, with Files and Components left empty.
-func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief]) []fleet.Drift {
+func (d *driftTracker) checkConfigs(now time.Time, polled []poll.Response[brief]) []fleet.Drift {
 	hashes := map[string]string{}
 	for _, s := range polled {
-		hashes[s.node] = s.value.Config
+		hashes[s.Node] = s.Value.Config
 	}
 
 	list := groupDrift(hashes, d.since)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -23,15 +24,6 @@ import (
 // maxDropped is the number of dropped targets that a node sends at most.
 const maxDropped = 200
 
-// A DroppedQuery searches the targets that rules drop.
-type DroppedQuery struct {
-	Text  string `json:"text"`  // see selector.ParseSearch
-	Limit int    `json:"limit"` // maximum number of targets from each node
-
-	// WithMonitors includes the rules of prometheus.operator.*, whose jobs drop most targets.
-	WithMonitors bool `json:"withMonitors,omitempty"`
-}
-
 // Dropped is the result of a DroppedQuery.
 type Dropped struct {
 	Count   int                  `json:"count"`
@@ -40,12 +32,12 @@ type Dropped struct {
 }
 
 // FindDropped returns the targets with the URL or the labels of q that rules drop on any node.
-func (r *Reporter) FindDropped(ctx context.Context, q Query) Dropped {
+func (r *Reporter) FindDropped(ctx context.Context, q fleet.TargetQuery) Dropped {
 	limit := cmp.Or(max(q.Limit, 0), maxDropped)
 	isLocal := func(before telemetry.Labels) bool { return !r.IsReportedByPeer(before) }
 
 	for _, text := range listDroppedSearches(q) {
-		search := DroppedQuery{Text: text, Limit: limit, WithMonitors: true}
+		search := fleet.DroppedQuery{Text: text, Limit: limit, WithMonitors: true}
 		local := r.searchDropped(search, isLocal)
 
 		all := r.FindDroppedByPeers(ctx, search)
@@ -61,7 +53,7 @@ func (r *Reporter) FindDropped(ctx context.Context, q Query) Dropped {
 
 // listDroppedSearches returns selectors for the targets of q, the most exact first. Before the rules
 // a target has no URL, and usually neither job nor instance, so its address stands for these.
-func listDroppedSearches(q Query) (searches []string) {
+func listDroppedSearches(q fleet.TargetQuery) (searches []string) {
 	addAddress := func(address string) {
 		if address != "" {
 			searches = append(searches, fmt.Sprintf("{%s=%q}", model.AddressLabel, address))
@@ -87,17 +79,17 @@ func listDroppedSearches(q Query) (searches []string) {
 }
 
 // FindDroppedByPeers returns the dropped targets that other nodes report.
-func (r *Reporter) FindDroppedByPeers(ctx context.Context, q DroppedQuery) (all Dropped) {
+func (r *Reporter) FindDroppedByPeers(ctx context.Context, q fleet.DroppedQuery) (all Dropped) {
 	if !r.cfg.View.Load().SharesDiscovery(r.cfg.Now()) {
 		return all
 	}
 
-	polled := pollAll(ctx, r.poller, request{Want: wantDropped, Dropped: &q}, func() Dropped { return Dropped{} })
-	for _, d := range polled.values() {
+	polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantDropped, Dropped: &q}, func() Dropped { return Dropped{} })
+	for _, d := range polled.Values() {
 		all.Count += d.Count
 		all.Targets = append(all.Targets, d.Targets...)
 	}
-	all.Silent = polled.silent
+	all.Silent = polled.Silent
 	return all
 }
 
@@ -119,7 +111,7 @@ func (r *Reporter) findHostOwner(target telemetry.Labels) (owner.Member, bool) {
 }
 
 // findDropped returns the dropped targets of the hosts that this node owns.
-func (r *Reporter) findDropped(q DroppedQuery) Dropped {
+func (r *Reporter) findDropped(q fleet.DroppedQuery) Dropped {
 	return r.searchDropped(q, func(before telemetry.Labels) bool {
 		m, ok := r.findHostOwner(before)
 		return ok && m.Name == r.cfg.Self
@@ -127,7 +119,7 @@ func (r *Reporter) findDropped(q DroppedQuery) Dropped {
 }
 
 // searchDropped returns the dropped targets of this node that match q and isIncluded.
-func (r *Reporter) searchDropped(q DroppedQuery, isIncluded func(before telemetry.Labels) bool) (d Dropped) {
+func (r *Reporter) searchDropped(q fleet.DroppedQuery, isIncluded func(before telemetry.Labels) bool) (d Dropped) {
 	matches := selector.ParseSearch(q.Text)
 	if matches == nil || r.cfg.Explain == nil {
 		return d

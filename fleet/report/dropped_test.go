@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -32,7 +33,7 @@ func TestDroppedTargetIsFoundByURLInstanceOrLabels(t *testing.T) {
 	}
 	r := New(Config{Self: "me", View: cell.New(owner.Alone("me")), Explain: explain})
 
-	f := func(q Query, count int, want ...string) {
+	f := func(q fleet.TargetQuery, count int, want ...string) {
 		t.Helper()
 		found := r.FindDropped(t.Context(), q)
 
@@ -45,13 +46,13 @@ func TestDroppedTargetIsFoundByURLInstanceOrLabels(t *testing.T) {
 		}
 	}
 
-	f(Query{URL: "http://a:1/metrics"}, 1, "a:1")
-	f(Query{URL: "http://me:(redacted)@a:1/metrics"}, 1, "a:1")
-	f(Query{Matchers: `instance="a:1"`}, 1, "a:1")
-	f(Query{Matchers: `{job="api",instance="a:1"}`}, 1, "a:1")
-	f(Query{Matchers: "instance=db"}, 1, "a:10")
-	f(Query{Matchers: "env=dev", Limit: 1}, 2, "a:1")
-	f(Query{Matchers: `instance="pod:1"`}, 1, "pod:1")
-	f(Query{Matchers: `instance="kept:1"`}, 0)
-	f(Query{URL: "http://%"}, 0)
+	f(fleet.TargetQuery{URL: "http://a:1/metrics"}, 1, "a:1")
+	f(fleet.TargetQuery{URL: "http://me:(redacted)@a:1/metrics"}, 1, "a:1")
+	f(fleet.TargetQuery{Matchers: `instance="a:1"`}, 1, "a:1")
+	f(fleet.TargetQuery{Matchers: `{job="api",instance="a:1"}`}, 1, "a:1")
+	f(fleet.TargetQuery{Matchers: "instance=db"}, 1, "a:10")
+	f(fleet.TargetQuery{Matchers: "env=dev", Limit: 1}, 2, "a:1")
+	f(fleet.TargetQuery{Matchers: `instance="pod:1"`}, 1, "pod:1")
+	f(fleet.TargetQuery{Matchers: `instance="kept:1"`}, 0)
+	f(fleet.TargetQuery{URL: "http://%"}, 0)
 }

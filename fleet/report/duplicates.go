@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
@@ -26,10 +27,10 @@ const (
 // safe for concurrent use.
 type duplicateFinder struct {
 	cfg    *Config
-	poller *poller
+	poller *poll.Poller
 
-	local    cachedValue[[]duplicates.Set]
-	problems cachedValue[[]fleet.Problem]
+	local    poll.Cached[[]duplicates.Set]
+	problems poll.Cached[[]fleet.Problem]
 }
 
 // sampleSets returns this node's sets, each with at most limit hashes.
@@ -38,7 +39,7 @@ func (d *duplicateFinder) sampleSets(limit int) (sets []duplicates.Set) {
 		return nil
 	}
 
-	for _, s := range d.local.getThrottled(d.cfg.Now(), cacheTTL, d.cfg.Fingerprints) {
+	for _, s := range d.local.GetThrottled(d.cfg.Now(), poll.CacheTTL, d.cfg.Fingerprints) {
 		sets = append(sets, s.Sample(limit))
 	}
 	return sets
@@ -49,21 +50,21 @@ func (d *duplicateFinder) update(ctx context.Context, nodes []fleet.Node) {
 	hosts := findUnsharedHosts(nodes)
 	ttl := time.Duration(len(hosts)) * duplicatesTTLPerNode
 
-	d.problems.get(d.cfg.Now(), ttl, func() []fleet.Problem {
+	d.problems.Get(d.cfg.Now(), ttl, func() []fleet.Problem {
 		if len(hosts) < 2 || d.cfg.Fingerprints == nil {
 			return nil
 		}
 
 		peers := slices.DeleteFunc(d.cfg.ListLivePeers(), func(p fleet.Peer) bool { return hosts[p.Name] == "" })
-		req := request{Want: wantFingerprints, Limit: maxFingerprints / len(hosts)}
-		polled := pollPeers(ctx, d.poller, peers, req, func() []duplicates.Set { return d.sampleSets(req.Limit) })
-		return listDuplicateProblems(polled.responses, hosts)
+		req := poll.Request{Want: poll.WantFingerprints, Limit: maxFingerprints / len(hosts)}
+		polled := poll.Peers(ctx, d.poller, peers, req, func() []duplicates.Set { return d.sampleSets(req.Limit) })
+		return listDuplicateProblems(polled.Responses, hosts)
 	})
 }
 
 // listProblems returns the result of the last update.
 func (d *duplicateFinder) listProblems() []fleet.Problem {
-	list, _ := d.problems.peek(d.cfg.Now())
+	list, _ := d.problems.Peek(d.cfg.Now())
 	return list
 }
 
@@ -90,7 +91,7 @@ type duplicate struct {
 }
 
 // listDuplicateProblems returns a problem or a note for each component whose series several nodes send.
-func listDuplicateProblems(responses []nodeResponse[[]duplicates.Set], hosts map[string]string) (list []fleet.Problem) {
+func listDuplicateProblems(responses []poll.Response[[]duplicates.Set], hosts map[string]string) (list []fleet.Problem) {
 	byComponent := map[string][]duplicate{}
 	for key, sets := range groupFingerprints(responses, hosts) {
 		d := duplicate{isCertain: key.Receiver != duplicates.Receiver{}, isLocal: key.IsLocal}
@@ -114,24 +115,24 @@ type fingerprintGroup struct {
 
 // groupFingerprints returns the sets of each group, by node.
 func groupFingerprints(
-	responses []nodeResponse[[]duplicates.Set], hosts map[string]string,
+	responses []poll.Response[[]duplicates.Set], hosts map[string]string,
 ) map[fingerprintGroup]map[string]duplicates.Set {
 	groups := map[fingerprintGroup]map[string]duplicates.Set{}
 	for _, r := range responses {
-		if hosts[r.node] == "" {
+		if hosts[r.Node] == "" {
 			continue
 		}
 
-		for _, s := range r.value {
+		for _, s := range r.Value {
 			key := fingerprintGroup{Scope: s.Scope}
 			if s.Receiver.IsLoopback {
-				key.host = hosts[r.node]
+				key.host = hosts[r.Node]
 			}
 
 			if groups[key] == nil {
 				groups[key] = map[string]duplicates.Set{}
 			}
-			groups[key][r.node] = s
+			groups[key][r.Node] = s
 		}
 	}
 	return groups

@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // In a large cluster, a node at rest requests outages only from the peers that it watches, and
@@ -37,7 +38,7 @@ const (
 // An outageExchange shares outages with peers, so that they survive a change of owner.
 type outageExchange struct {
 	cfg        *Config
-	poller     *poller
+	poller     *poll.Poller
 	outages    *outageTracker
 	arePeersUp func() bool // whether the last briefs have ruled out failing targets
 
@@ -50,7 +51,7 @@ type outageExchange struct {
 func (e *outageExchange) shareOutages(ctx context.Context, scanTargets func()) {
 	var handover handoverState
 	period := outagePollInterval
-	due := time.After(untilNext(e.cfg.Now(), period))
+	due := time.After(poll.UntilNext(e.cfg.Now(), period))
 
 	for {
 		view, changed := e.cfg.View.Get()
@@ -63,7 +64,7 @@ func (e *outageExchange) shareOutages(ctx context.Context, scanTargets func()) {
 			continue
 		case <-e.scheduleRecheck(view):
 			scanTargets()
-			peers, _ := e.poller.listWatched()
+			peers, _ := e.poller.ListWatched()
 			e.fetchOutages(ctx, peers)
 			continue
 		case <-due:
@@ -71,14 +72,14 @@ func (e *outageExchange) shareOutages(ctx context.Context, scanTargets func()) {
 
 		start := time.Now()
 		scanTargets()
-		// Run shortly before the cached summary expires: see getThrottled.
-		period = max(outagePollInterval, (throttleFactor-10)*time.Since(start).Round(time.Second))
+		// Run shortly before the cached summary expires: see GetThrottled.
+		period = max(outagePollInterval, (poll.ThrottleFactor-10)*time.Since(start).Round(time.Second))
 
-		peers, _ := e.poller.listWatched()
+		peers, _ := e.poller.ListWatched()
 		if len(peers) > 0 {
 			e.pollOutages(ctx, peers)
 		}
-		due = time.After(untilNext(e.cfg.Now(), period))
+		due = time.After(poll.UntilNext(e.cfg.Now(), period))
 	}
 }
 
@@ -154,26 +155,26 @@ func (e *outageExchange) listHandover() []Outage {
 func (e *outageExchange) pollOutages(ctx context.Context, peers []fleet.Peer) {
 	polled := e.fetchOutages(ctx, peers)
 
-	lists := map[incarnation][]Outage{{}: polled.responses[0].value}
-	for _, s := range polled.responses[1:] {
-		i := slices.IndexFunc(peers, func(p fleet.Peer) bool { return p.Name == s.node })
-		lists[incarnation{s.node, peers[i].Instance}] = s.value
+	lists := map[incarnation][]Outage{{}: polled.Responses[0].Value}
+	for _, s := range polled.Responses[1:] {
+		i := slices.IndexFunc(peers, func(p fleet.Peer) bool { return p.Name == s.Node })
+		lists[incarnation{s.Node, peers[i].Instance}] = s.Value
 	}
 	e.history.addRound(lists)
 }
 
 // fetchOutages requests the outages of peers, and updates the known ones.
-func (e *outageExchange) fetchOutages(ctx context.Context, peers []fleet.Peer) pollResult[[]Outage] {
-	var healthy []nodeResponse[[]Outage]
+func (e *outageExchange) fetchOutages(ctx context.Context, peers []fleet.Peer) poll.Result[[]Outage] {
+	var healthy []poll.Response[[]Outage]
 	if e.arePeersUp() {
 		for _, p := range peers {
-			healthy = append(healthy, nodeResponse[[]Outage]{node: p.Name})
+			healthy = append(healthy, poll.Response[[]Outage]{Node: p.Name})
 		}
 		peers = nil
 	}
 
-	polled := pollPeers(ctx, e.poller, peers, request{Want: wantOutages}, e.outages.listOwned)
-	lists := append(healthy, polled.responses[1:]...)
+	polled := poll.Peers(ctx, e.poller, peers, poll.Request{Want: poll.WantOutages}, e.outages.listOwned)
+	lists := append(healthy, polled.Responses[1:]...)
 	e.outages.mergePeerOutages(lists, e.cfg.Now())
 	e.outages.forgetRecovered(lists, e.cfg.Now())
 	return polled
@@ -203,7 +204,7 @@ func (e *outageExchange) maybeRequestHandover(ctx context.Context, last *handove
 		return
 	}
 	view := e.cfg.View.Load().Digest(e.cfg.Now())
-	if _, isLarge := e.poller.listWatched(); !isLarge || view == last.view {
+	if _, isLarge := e.poller.ListWatched(); !isLarge || view == last.view {
 		return
 	}
 	*last = handoverState{at: time.Now(), view: view}
@@ -215,10 +216,10 @@ func (e *outageExchange) maybeRequestHandover(ctx context.Context, last *handove
 	defer wg.Wait()
 	for batch := range slices.Chunk(peers, len(peers)/handoverSteps+1) {
 		wg.Go(func() {
-			req := request{Want: wantOutages, Handover: true}
-			polled := pollPeers(ctx, e.poller, batch, req, func() []Outage { return nil })
-			e.outages.mergePeerOutages(polled.responses, e.cfg.Now())
-			e.outages.correctStartTimes(polled.values())
+			req := poll.Request{Want: poll.WantOutages, Handover: true}
+			polled := poll.Peers(ctx, e.poller, batch, req, func() []Outage { return nil })
+			e.outages.mergePeerOutages(polled.Responses, e.cfg.Now())
+			e.outages.correctStartTimes(polled.Values())
 		})
 		if !backoff.Sleep(ctx, handoverPause) {
 			return

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -24,9 +25,9 @@ func (r *Reporter) Histories(ctx context.Context, node string) ([]History, error
 
 	for _, p := range r.cfg.ListLivePeers() {
 		if p.Name == node {
-			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 			defer cancel()
-			return sendRequest[[]History](ctx, r.poller, p, request{Want: wantHistory})
+			return poll.Send[[]History](ctx, r.poller, p, poll.Request{Want: poll.WantHistory})
 		}
 	}
 	return nil, fmt.Errorf("no node %q is in the cluster", node)

@@ -71,7 +71,7 @@ func TestSummaryHasTheTotalsOfTheInventory(t *testing.T) {
 		t.Errorf("the summary keeps %d targets, want %d", n, len(scraped))
 	}
 	r.dropInventories(at(3600))
-	if inv, _ := r.local.inventory.peek(at(3600)); inv.sets != nil {
+	if inv, _ := r.local.inventory.Peek(at(3600)); inv.sets != nil {
 		t.Error("an unused inventory is kept")
 	}
 }

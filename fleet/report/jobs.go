@@ -19,7 +19,7 @@ func NameJob(t *status.Target) string { return cmp.Or(t.Labels.Get(model.JobLabe
 // jobCounts holds the number of targets by job and health. It is nil unless a query asks for it.
 type jobCounts map[string]fleet.Counts
 
-func newJobCounts(q Query) jobCounts {
+func newJobCounts(q fleet.TargetQuery) jobCounts {
 	if !q.ByJob {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -51,15 +52,15 @@ type listRequest struct {
 // fetchLists adds the target lists to the nodes' responses. A node whose list cannot be fetched
 // counts as silent.
 func (l *tableLoader) fetchLists(
-	ctx context.Context, polled []nodeResponse[servedTargets],
+	ctx context.Context, polled []poll.Response[servedTargets],
 ) (reports []nodeTargets, silent []fleet.Silent) {
 	cached := l.cachedLists()
 	fetched := map[listKey]*listRequest{}
 	for _, s := range polled {
-		for _, d := range s.value.Digests {
+		for _, d := range s.Value.Digests {
 			key := listKey{d.Component, d.Hash}
 			if cached[key] == nil && d.Count > 0 && fetched[key] == nil {
-				fetched[key] = &listRequest{node: s.node}
+				fetched[key] = &listRequest{node: s.Node}
 			}
 		}
 	}
@@ -67,7 +68,7 @@ func (l *tableLoader) fetchLists(
 
 	used := map[listKey][]status.Target{}
 	for _, s := range polled {
-		a := nodeTargets{node: s.node, servedTargets: s.value}
+		a := nodeTargets{node: s.Node, servedTargets: s.Value}
 		var failed error
 		for _, d := range a.Digests {
 			key := listKey{d.Component, d.Hash}
@@ -81,7 +82,7 @@ func (l *tableLoader) fetchLists(
 		}
 
 		if failed != nil {
-			silent = append(silent, l.poller.newSilent(s.node, fmt.Errorf("list targets: %w", failed)))
+			silent = append(silent, l.poller.NewSilent(s.Node, fmt.Errorf("list targets: %w", failed)))
 			continue
 		}
 		reports = append(reports, a)
@@ -93,14 +94,14 @@ func (l *tableLoader) fetchLists(
 
 // fetchAll sends the requests concurrently.
 func (l *tableLoader) fetchAll(ctx context.Context, fetched map[listKey]*listRequest) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
 
 	var wg sync.WaitGroup
 	for key, f := range fetched {
 		wg.Go(func() {
-			req := request{Want: wantList, Component: key.component}
-			f.list, f.err = sendRequest[[]status.Target](ctx, l.poller, fleet.Peer{Name: f.node}, req)
+			req := poll.Request{Want: poll.WantList, Component: key.component}
+			f.list, f.err = poll.Send[[]status.Target](ctx, l.poller, fleet.Peer{Name: f.node}, req)
 		})
 	}
 	wg.Wait()

@@ -38,7 +38,7 @@ func TestLoansAreExplained(t *testing.T) {
 				h.view.Set(baseView.WithLoans(loans))
 			}
 			time.Sleep(6 * time.Second)
-			page, err := w.nodes["c"].Targets(t.Context(), Query{Limit: 100})
+			page, err := w.nodes["c"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,7 +92,7 @@ func TestMovesAreExplained(t *testing.T) {
 		}, func(m *owner.Member) { m.Until = died })
 		time.Sleep(2 * time.Second)
 		moved := 0
-		page, err := w.nodes["c"].Targets(t.Context(), Query{Limit: 100})
+		page, err := w.nodes["c"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,7 +118,7 @@ func TestMovesAreExplained(t *testing.T) {
 		back := time.Now().Add(5 * time.Second).Truncate(time.Millisecond)
 		w.changeMember("b", func(p *fleet.Peer) { *p = fleet.Peer{Name: "b", Addr: p.Addr, Instance: "b2", From: back} }, func(m *owner.Member) { m.From, m.Until = back, time.Time{} })
 		time.Sleep(time.Second)
-		page, _ = w.nodes["a"].Targets(t.Context(), Query{Limit: 100})
+		page, _ = w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 		announced := 0
 		for _, p := range page.Targets {
 			if p.Owner == "b" || strings.HasSuffix(p.Why, "; b takes it over at "+humanize.TimeInUTC(back)) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -13,17 +14,17 @@ type localTargets struct {
 	cfg     *Config
 	outages *outageTracker
 
-	summary         cachedValue[inventory] // see summary.go
-	inventory       cachedValue[inventory]
-	latestInventory cachedValue[inventory] // see loadLatestSet
-	paired          cachedValue[pairIndex] // see pairs.go
+	summary         poll.Cached[inventory] // see summary.go
+	inventory       poll.Cached[inventory]
+	latestInventory poll.Cached[inventory] // see loadLatestSet
+	paired          poll.Cached[pairIndex] // see pairs.go
 }
 
 // loadInventory returns this node's targets, at most a second old unless there are very many.
 func (l *localTargets) loadInventory() inventory {
 	now := l.cfg.Now()
-	return l.inventory.getThrottled(now, cacheTTL, func() inventory {
-		before, _ := l.inventory.peek(now)
+	return l.inventory.GetThrottled(now, poll.CacheTTL, func() inventory {
+		before, _ := l.inventory.Peek(now)
 		inv := l.buildInventory().withChangeTimes(before, now)
 		inv.load = l.measureLoad(inv.allTargets)
 		return inv
@@ -53,7 +54,7 @@ const latestSetTTL = 50 * time.Millisecond
 // loadLatestSet returns the current targets of a component. The regular inventory can be a second
 // old, which is too stale to explain a difference in the latest summary.
 func (l *localTargets) loadLatestSet(component string) *targetSet {
-	return l.latestInventory.get(l.cfg.Now(), latestSetTTL, l.buildInventory).findSet(component)
+	return l.latestInventory.Get(l.cfg.Now(), latestSetTTL, l.buildInventory).findSet(component)
 }
 
 // listDigests returns the digests of the components that have targets.
@@ -74,6 +75,6 @@ func (l *localTargets) listDigests() []fleet.Digest {
 // expire frees the inventories that have not been used recently, and reports whether the regular one
 // was among them.
 func (l *localTargets) expire(now time.Time) bool {
-	l.latestInventory.expire(now)
-	return l.inventory.expire(now)
+	l.latestInventory.Expire(now)
+	return l.inventory.Expire(now)
 }

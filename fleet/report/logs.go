@@ -9,17 +9,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
-
-// A LogQuery selects log sources.
-type LogQuery struct {
-	Text          string // part of a source's name
-	Component     string // ID; "": all
-	Node          string // "": all
-	State         string // failing, behind, current or closed; "": all
-	Offset, Limit int    // Limit 0: 50
-}
 
 // A LogSource is a source and the node that reads it.
 type LogSource struct {
@@ -67,7 +59,7 @@ type LogPage struct {
 }
 
 // Logs returns the log sources of all nodes that q selects. It fails if q is invalid.
-func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
+func (r *Reporter) Logs(ctx context.Context, q fleet.LogQuery) (LogPage, error) {
 	if q.State != "" && !slices.Contains(status.SourceStates[:], q.State) {
 		return LogPage{}, fmt.Errorf("state %q is not one of %s", q.State, strings.Join(status.SourceStates[:], ", "))
 	}
@@ -80,11 +72,11 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	part := q
 	part.Offset = 0
 	part.Limit = q.Offset + q.Limit
-	req := request{Want: wantLogs, Logs: &part}
-	polled := pollAll(ctx, r.poller, req, func() LogPage { return r.logs.buildLocalPage(part) })
+	req := poll.Request{Want: poll.WantLogs, Logs: &part}
+	polled := poll.All(ctx, r.poller, req, func() LogPage { return r.logs.buildLocalPage(part) })
 
-	page := mergeLogs(polled.values())
-	page.Silent = fleet.NonNil(polled.silent)
+	page := mergeLogs(polled.Values())
+	page.Silent = fleet.NonNil(polled.Silent)
 	page.Offset = q.Offset
 	page.Sources = page.Sources[min(q.Offset, len(page.Sources)):min(q.Offset+q.Limit, len(page.Sources))]
 	return page, nil
@@ -94,18 +86,18 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 // for concurrent use.
 type logReporter struct {
 	cfg      *Config
-	poller   *poller
+	poller   *poll.Poller
 	observer *fleet.Observer
 
-	sources   cachedValue[[]status.Source]
-	localLogs cachedValue[Unread] // see unread.go
+	sources   poll.Cached[[]status.Source]
+	localLogs poll.Cached[Unread] // see unread.go
 	peerLogs  peerLogs
 }
 
 // listSources returns this node's sources, the worst first. The result is cached for a second, or
 // longer if there are very many.
 func (l *logReporter) listSources() []status.Source {
-	return l.sources.getThrottled(l.cfg.Now(), cacheTTL, func() []status.Source {
+	return l.sources.GetThrottled(l.cfg.Now(), poll.CacheTTL, func() []status.Source {
 		if l.cfg.Sources == nil {
 			return nil
 		}
@@ -134,7 +126,7 @@ func compareSources(a, b status.Source) int {
 }
 
 // buildLocalPage returns this node's part of a page.
-func (l *logReporter) buildLocalPage(q LogQuery) LogPage {
+func (l *logReporter) buildLocalPage(q fleet.LogQuery) LogPage {
 	var losses []status.Loss
 	if l.cfg.Losses != nil {
 		losses = l.cfg.Losses()
@@ -146,7 +138,7 @@ func (l *logReporter) buildLocalPage(q LogQuery) LogPage {
 }
 
 // selectLogs returns the sources and losses of a node that match q. sources must be sorted.
-func selectLogs(node string, sources []status.Source, losses []status.Loss, q LogQuery) LogPage {
+func selectLogs(node string, sources []status.Source, losses []status.Loss, q fleet.LogQuery) LogPage {
 	wantsNode := q.Node == "" || q.Node == node
 	wantsComponent := func(id string) bool { return q.Component == "" || q.Component == id }
 	text := strings.ToLower(strings.TrimSpace(q.Text))

@@ -35,7 +35,7 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 	w.nodes["b"].setLogSources([]status.Loss{lost, wanted},
 		status.Source{Name: "/slower", Open: true, Lag: time.Hour, Bytes: 7}, status.Source{Name: "/secret", Err: "permission denied"})
 	w.nodes["c"].stopped.Store(true)
-	f := func(q LogQuery, sum LogSum, want ...string) {
+	f := func(q fleet.LogQuery, sum LogSum, want ...string) {
 		t.Helper()
 		page, err := w.nodes["a"].Logs(t.Context(), q)
 		if err != nil {
@@ -53,15 +53,15 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 		}
 	}
 	all := LogSum{Sources: 5, Lines: 16, Bytes: 107, Lag: time.Hour}
-	f(LogQuery{}, all, "b /secret: failing", "b /slower: behind", "a /slow: behind", "a /fine: current", "a /gone: closed")
-	f(LogQuery{Limit: 2, Offset: 1}, all, "b /slower: behind", "a /slow: behind")
-	f(LogQuery{Limit: 2, Offset: 9}, all)
-	f(LogQuery{Limit: math.MaxInt, Offset: math.MaxInt}, all)
-	f(LogQuery{Text: "SLOW", Node: "b"}, LogSum{Sources: 1, Bytes: 7, Lag: time.Hour}, "b /slower: behind")
-	f(LogQuery{State: "current"}, LogSum{Sources: 1, Lines: 10}, "a /fine: current")
-	f(LogQuery{Component: "loki.source.file.y"}, LogSum{})
+	f(fleet.LogQuery{}, all, "b /secret: failing", "b /slower: behind", "a /slow: behind", "a /fine: current", "a /gone: closed")
+	f(fleet.LogQuery{Limit: 2, Offset: 1}, all, "b /slower: behind", "a /slow: behind")
+	f(fleet.LogQuery{Limit: 2, Offset: 9}, all)
+	f(fleet.LogQuery{Limit: math.MaxInt, Offset: math.MaxInt}, all)
+	f(fleet.LogQuery{Text: "SLOW", Node: "b"}, LogSum{Sources: 1, Bytes: 7, Lag: time.Hour}, "b /slower: behind")
+	f(fleet.LogQuery{State: "current"}, LogSum{Sources: 1, Lines: 10}, "a /fine: current")
+	f(fleet.LogQuery{Component: "loki.source.file.y"}, LogSum{})
 
-	page, err := w.nodes["b"].Logs(t.Context(), LogQuery{State: "closed"})
+	page, err := w.nodes["b"].Logs(t.Context(), fleet.LogQuery{State: "closed"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,12 +97,12 @@ func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 
 func TestInvalidLogQueriesAreRejected(t *testing.T) {
 	w := newTestCluster(t, "a")
-	f := func(q LogQuery, want string) {
+	f := func(q fleet.LogQuery, want string) {
 		t.Helper()
 		if _, err := w.nodes["a"].Logs(t.Context(), q); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v; want %q", q, err, want)
 		}
 	}
-	f(LogQuery{State: "late"}, `state "late" is not one of failing, behind, current, closed`)
-	f(LogQuery{Offset: -1}, "negative")
+	f(fleet.LogQuery{State: "late"}, `state "late" is not one of failing, behind, current, closed`)
+	f(fleet.LogQuery{Offset: -1}, "negative")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -67,7 +68,7 @@ type outageTracker struct {
 	superseded map[rowKey]time.Time
 
 	recoveredAt map[rowKey]time.Time // the latest known recovery of each target
-	unannounced []recovery           // observed here, and not yet sent to peers
+	unannounced []poll.Recovery      // observed here, and not yet sent to peers
 	updated     chan struct{}        // receives a value after updateOwned
 }
 
@@ -179,7 +180,7 @@ func firstFailure(scrapes []status.Scrape) (since time.Time) {
 }
 
 // mergePeerOutages merges the outages of peers and expires old ones.
-func (o *outageTracker) mergePeerOutages(lists []nodeResponse[[]Outage], now time.Time) {
+func (o *outageTracker) mergePeerOutages(lists []poll.Response[[]Outage], now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -187,14 +188,14 @@ func (o *outageTracker) mergePeerOutages(lists []nodeResponse[[]Outage], now tim
 		o.known = map[rowKey]Outage{}
 	}
 	for _, list := range lists {
-		for _, out := range list.value {
+		for _, out := range list.Value {
 			key := rowKey{component: out.Component, key: out.Key}
 			if o.recoveredAt[key].After(out.At) {
 				continue
 			}
 			if known, ok := o.known[key]; !ok || out.At.After(known.At) {
 				out.updatedAt = now
-				out.source = list.node
+				out.source = list.Node
 				o.known[key] = out
 			}
 		}
@@ -209,15 +210,15 @@ func (o *outageTracker) mergePeerOutages(lists []nodeResponse[[]Outage], now tim
 
 // forgetRecovered removes the outages that peers no longer list, unless this node observes them
 // itself. Otherwise they would count again when this node takes over the targets.
-func (o *outageTracker) forgetRecovered(lists []nodeResponse[[]Outage], now time.Time) {
+func (o *outageTracker) forgetRecovered(lists []poll.Response[[]Outage], now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
 	hasResponded := map[string]bool{}
 	isListed := map[rowKey]bool{}
 	for _, list := range lists {
-		hasResponded[list.node] = true
-		for _, out := range list.value {
+		hasResponded[list.Node] = true
+		for _, out := range list.Value {
 			isListed[rowKey{component: out.Component, key: out.Key}] = true
 		}
 	}

@@ -8,18 +8,19 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // expectNoTargetDown checks the status and the list of targets of a node.
 func (tn *testNode) expectNoTargetDown(t *testing.T) {
 	t.Helper()
-	time.Sleep(2 * cacheTTL)
+	time.Sleep(2 * poll.CacheTTL)
 	if got := tn.Node().Load.Failing; got > 0 {
 		t.Errorf("%d targets fail", got)
 	}
 
-	page, err := tn.Targets(t.Context(), Query{Health: status.Down})
+	page, err := tn.Targets(t.Context(), fleet.TargetQuery{Health: status.Down})
 	if err != nil || page.Matched > 0 {
 		t.Errorf("%d targets are listed as down: %v", page.Matched, err)
 	}
@@ -38,7 +39,7 @@ func TestDeathAfterAnOutageRevivesNoOutage(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		w.nodes["b"].scrape(0)
-		time.Sleep(3 * cacheTTL)
+		time.Sleep(3 * poll.CacheTTL)
 
 		died := time.Now()
 		w.nodes["b"].stopped.Store(true)

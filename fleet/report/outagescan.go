@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -47,7 +48,7 @@ type outageScan struct {
 
 	suspects   []*status.Target     // the owned targets that are or were down
 	moved      []Outage             // of the targets that have a new owner since their scrape failed here
-	recoveries []recovery           // of clustered targets
+	recoveries []poll.Recovery      // of clustered targets
 	superseded map[rowKey]time.Time // see outageTracker
 }
 
@@ -61,7 +62,7 @@ func (s *outageScan) add(t *status.Target) {
 	}
 
 	if t.Clustered && t.Health == status.Up && t.At.After(known.At) {
-		s.recoveries = append(s.recoveries, recovery{Component: t.Component, Key: t.Key, At: t.At})
+		s.recoveries = append(s.recoveries, poll.Recovery{Component: t.Component, Key: t.Key, At: t.At})
 		return
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 func TestOutdatedPeerIsAProblemUntilItIsUpgraded(t *testing.T) {
@@ -34,7 +35,7 @@ func TestOutdatedPeerIsAProblemUntilItIsUpgraded(t *testing.T) {
 			}
 
 			isUpgraded = true
-			time.Sleep(cacheTTL)
+			time.Sleep(poll.CacheTTL)
 			if got := a.Fleet(t.Context()).Problems; len(got) > 0 {
 				t.Errorf("after the upgrade: got %+v", got)
 			}

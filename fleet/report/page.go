@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -37,7 +38,7 @@ type wireRow struct {
 // concurrent use.
 type targetPager struct {
 	cfg      *Config
-	poller   *poller
+	poller   *poll.Poller
 	local    *localTargets
 	outages  *outageTracker
 	observer *fleet.Observer
@@ -49,15 +50,15 @@ type targetPager struct {
 
 // loadPage returns the page for m, at most a second old.
 func (p *targetPager) loadPage(ctx context.Context, m matcher) Page {
-	build := func() Page { return p.buildPage(detachContext(ctx), m) }
-	return p.pages.entryFor(m.Query).get(p.cfg.Now(), cacheTTL, build)
+	build := func() Page { return p.buildPage(poll.DetachContext(ctx), m) }
+	return p.pages.entryFor(m.TargetQuery).Get(p.cfg.Now(), poll.CacheTTL, build)
 }
 
 // loadPagePart returns this node's part of a page, at most a second old unless there are very many
 // targets.
 func (p *targetPager) loadPagePart(m matcher) pagePart {
 	build := func() pagePart { return p.buildPagePart(m) }
-	return p.parts.entryFor(m.Query).getThrottled(p.cfg.Now(), cacheTTL, build)
+	return p.parts.entryFor(m.TargetQuery).GetThrottled(p.cfg.Now(), poll.CacheTTL, build)
 }
 
 // buildPagePart computes this node's part of a page.
@@ -66,7 +67,7 @@ func (p *targetPager) buildPagePart(m matcher) pagePart {
 	now := p.cfg.Now()
 	view := p.cfg.View.Load()
 	part := pagePart{Digests: p.local.markPartial(inv.digests()), View: hashView(view, now)}
-	part.Jobs = newJobCounts(m.Query)
+	part.Jobs = newJobCounts(m.TargetQuery)
 
 	outages := p.outages.snapshot()
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
@@ -125,13 +126,13 @@ func (r *targetRow) applyOutage(out Outage) {
 // buildPage returns the page for m. It merges the nodes' parts if they are consistent, and
 // otherwise uses the table of all targets.
 func (p *targetPager) buildPage(ctx context.Context, m matcher) Page {
-	req := request{Want: wantPart, Query: &m.Query}
-	polled := pollAll(ctx, p.poller, req, func() pagePart { return p.loadPagePart(m) })
-	if !needsTable(polled, m.Query) {
+	req := poll.Request{Want: poll.WantPart, Query: &m.TargetQuery}
+	polled := poll.All(ctx, p.poller, req, func() pagePart { return p.loadPagePart(m) })
+	if !needsTable(polled, m.TargetQuery) {
 		return p.mergePageParts(polled, m)
 	}
 
-	t := p.table.loadTable(ctx, polled.silent...)
+	t := p.table.loadTable(ctx, polled.Silent...)
 	return t.selectPage(m)
 }
 
@@ -140,11 +141,11 @@ func (p *targetPager) buildPage(ctx context.Context, m matcher) Page {
 const maxTableTargets = 50_000
 
 // needsTable reports whether the parts may lack targets that a table of all would show.
-func needsTable(polled pollResult[pagePart], q Query) bool {
+func needsTable(polled poll.Result[pagePart], q fleet.TargetQuery) bool {
 	isPartial := false
 	var total, matched int
-	for i := range polled.responses {
-		p := &polled.responses[i].value
+	for i := range polled.Responses {
+		p := &polled.Responses[i].Value
 		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d fleet.Digest) bool { return d.IsPartial })
 		total += p.Total
 		matched += p.Counts.ForHealth("")
@@ -156,34 +157,34 @@ func needsTable(polled pollResult[pagePart], q Query) bool {
 
 	isSearch := q.Key != 0 || q.URL != "" || q.Text != ""
 	mayBeUnowned := isPartial && matched == 0 && isSearch
-	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned
+	return len(polled.Silent) > 0 || !arePartsConsistent(polled.Responses) || mayBeUnowned
 }
 
 // mergePageParts merges the parts of all nodes into a page.
-func (p *targetPager) mergePageParts(polled pollResult[pagePart], m matcher) Page {
+func (p *targetPager) mergePageParts(polled poll.Result[pagePart], m matcher) Page {
 	t := targetTable{
 		at:      p.cfg.Now(),
 		view:    p.cfg.View.Load(),
-		silent:  fleet.NonNil(polled.silent),
+		silent:  fleet.NonNil(polled.Silent),
 		history: newOwnerHistory(p.observer),
 	}
 
 	var nodes []string
-	for _, s := range polled.responses {
-		nodes = append(nodes, s.node)
+	for _, s := range polled.Responses {
+		nodes = append(nodes, s.Node)
 	}
 	slices.Sort(nodes)
 
-	page := Page{Offset: m.Offset, Targets: []Placement{}, Silent: t.silent, Jobs: newJobCounts(m.Query)}
-	page.NoLabel = polled.responses[0].value.NoLabel
+	page := Page{Offset: m.Offset, Targets: []Placement{}, Silent: t.silent, Jobs: newJobCounts(m.TargetQuery)}
+	page.NoLabel = polled.Responses[0].Value.NoLabel
 	var found []rowWithOwner
-	for i := range polled.responses {
-		s := &polled.responses[i]
-		page.addTotals(&s.value)
-		for _, r := range s.value.Rows {
-			row := &targetRow{Target: r.Target, owners: []string{s.node}, downSince: r.DownSince}
+	for i := range polled.Responses {
+		s := &polled.Responses[i]
+		page.addTotals(&s.Value)
+		for _, r := range s.Value.Rows {
+			row := &targetRow{Target: r.Target, owners: []string{s.Node}, downSince: r.DownSince}
 			row.known = t.inferKnownBy(&row.Target, s, nodes)
-			found = append(found, rowWithOwner{row, s.node})
+			found = append(found, rowWithOwner{row, s.Node})
 		}
 	}
 	page.Matched = page.Counts.ForHealth(m.Health)
@@ -209,26 +210,26 @@ func (p *Page) addTotals(part *pagePart) {
 
 // inferKnownBy returns the sorted names of the nodes that list a target from the part of its owner.
 // all has the names of all nodes.
-func (t *targetTable) inferKnownBy(target *status.Target, part *nodeResponse[pagePart], all []string) []string {
+func (t *targetTable) inferKnownBy(target *status.Target, part *poll.Response[pagePart], all []string) []string {
 	if !target.Clustered {
-		return []string{part.node}
+		return []string{part.Node}
 	}
 
 	isPartial := func(d fleet.Digest) bool { return d.IsPartial && d.Component == target.Component }
-	if !slices.ContainsFunc(part.value.Digests, isPartial) {
+	if !slices.ContainsFunc(part.Value.Digests, isPartial) {
 		return all
 	}
 
 	successor, ok := t.view.SuccessorOf(target.Locator(), t.at)
-	if !ok || successor.Name == part.node {
-		return []string{part.node}
+	if !ok || successor.Name == part.Node {
+		return []string{part.Node}
 	}
-	return []string{min(part.node, successor.Name), max(part.node, successor.Name)}
+	return []string{min(part.Node, successor.Name), max(part.Node, successor.Name)}
 }
 
 // arePartsConsistent reports whether all nodes have the same clustered targets and the same View,
 // and leave no target unowned.
-func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
+func arePartsConsistent(polled []poll.Response[pagePart]) bool {
 	shared := func(p *pagePart) []fleet.Digest {
 		var list []fleet.Digest
 		for _, d := range p.Digests {
@@ -240,18 +241,18 @@ func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
 		return list
 	}
 
-	first := shared(&polled[0].value)
+	first := shared(&polled[0].Value)
 	owned := 0
 	for i := range polled {
-		p := &polled[i].value
+		p := &polled[i].Value
 		owned += p.Shared
-		if p.View != polled[0].value.View || !slices.Equal(shared(p), first) {
+		if p.View != polled[0].Value.View || !slices.Equal(shared(p), first) {
 			return false
 		}
 	}
 
 	known := 0
-	for _, d := range polled[0].value.Digests {
+	for _, d := range polled[0].Value.Digests {
 		if d.Clustered && !d.IsPartial {
 			known += d.Count
 		}
@@ -263,13 +264,13 @@ func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
 type Page struct {
 	Total   int            `json:"total"`             // targets of the fleet
 	Matched int            `json:"matched"`           // targets that match the query
-	Counts  fleet.Counts   `json:"counts"`            // matching targets by health, ignoring Query.Health
+	Counts  fleet.Counts   `json:"counts"`            // matching targets by health, ignoring TargetQuery.Health
 	NoLabel []string       `json:"noLabel,omitempty"` // labels that the query requires and no target has
 	Offset  int            `json:"offset"`
 	Targets []Placement    `json:"targets"`
 	Silent  []fleet.Silent `json:"silent"`
 
-	Jobs map[string]fleet.Counts `json:"jobs,omitempty"` // Counts for each job, if Query.ByJob is set
+	Jobs map[string]fleet.Counts `json:"jobs,omitempty"` // Counts for each job, if TargetQuery.ByJob is set
 
 	Dropped Dropped `json:"dropped,omitzero"` // only in a response of /api/v0/fleet/owner without a match
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -22,17 +23,17 @@ func TestMergedPartsEqualPageFromTable(t *testing.T) {
 		}
 		a := w.nodes["a"]
 		a.Fleet(t.Context())
-		for _, q := range []Query{
+		for _, q := range []fleet.TargetQuery{
 			{}, {Limit: 1000}, {Offset: 45, Limit: 7}, {Offset: 1000}, {Offset: math.MaxInt, Limit: math.MaxInt}, {Owner: "b"}, {Health: status.Down, Limit: 5}, {Sort: "health"},
 			{Sort: "-owner", Limit: 100}, {Text: "0.0.1"}, {Matchers: `{instance="x"}`, Health: status.Up}, {Component: "none"}, {Matchers: `{instance="x",Job="api",other!="y"}`},
 		} {
-			m, err := q.compile()
+			m, err := compileQuery(q)
 			if err != nil {
 				t.Fatal(err)
 			}
-			before := a.table.rows.at
+			before, _ := a.table.rows.Peek(time.Now())
 			got := a.pager.buildPage(t.Context(), m)
-			if !a.table.rows.at.Equal(before) {
+			if after, _ := a.table.rows.Peek(time.Now()); !after.at.Equal(before.at) {
 				t.Errorf("%+v: the parts were inconsistent", q)
 			}
 			tab := a.table.loadTable(t.Context())
@@ -60,7 +61,7 @@ func TestLabelsThatNoTargetHasAreNamed(t *testing.T) {
 	w.setTargets(func(string) []string { return append(withLabel(newAddresses(40), "instance=x"), newAddresses(90)...) })
 	f := func(selector string, want ...string) {
 		t.Helper()
-		page, err := w.nodes["a"].Targets(t.Context(), Query{Matchers: selector})
+		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Matchers: selector})
 		if err != nil || !slices.Equal(page.NoLabel, want) {
 			t.Errorf("%s: %q, %v; want %q", selector, page.NoLabel, err, want)
 		}
@@ -83,59 +84,4 @@ func TestPartSizeIsIndependentOfTargetCount(t *testing.T) {
 	if small, large := f(100), f(10_000); large > small+small/10 {
 		t.Errorf("a part of 10,000 targets has %d bytes; that of 100 has %d", large, small)
 	}
-}
-
-// A slow computation runs rarely, and other callers do not wait for it.
-func TestStaleValueIsServedDuringSlowRefresh(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var m cachedValue[int]
-		computed := 0
-		get := func() (result int, waited time.Duration) {
-			began := time.Now()
-			result = m.getThrottled(began, time.Second, func() int {
-				time.Sleep(3 * time.Second)
-				computed++
-				return computed
-			})
-			return result, time.Since(began)
-		}
-		get()
-		time.Sleep(throttleFactor * 2 * time.Second)
-		if n, waited := get(); n != 1 || waited != 0 {
-			t.Errorf("with a valid cached value, got %d after %s", n, waited)
-		}
-		time.Sleep(throttleFactor * time.Second)
-		go get()
-		synctest.Wait()
-		if n, waited := get(); n != 1 || waited != 0 {
-			t.Errorf("during the refresh, got %d after %s", n, waited)
-		}
-		time.Sleep(4 * time.Second)
-		if n, _ := get(); n != 2 {
-			t.Errorf("after the refresh, got %d", n)
-		}
-	})
-}
-
-func TestCacheSurvivesAPanicAndAStall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var v cachedValue[int]
-		get := func(result int, took time.Duration) int {
-			time.Sleep(2 * time.Second)
-			return v.getThrottled(time.Now(), time.Second, func() int {
-				time.Sleep(took)
-				return 6 / result
-			})
-		}
-
-		func() {
-			defer func() { _ = recover() }()
-			get(0, 0)
-		}()
-		get(1, 0)
-		get(2, time.Minute)
-		if got := get(3, 0); got != 2 {
-			t.Errorf("got %d; want the new value 2", got)
-		}
-	})
 }

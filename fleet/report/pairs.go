@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -47,7 +48,7 @@ func findPartner(t *status.Target, view owner.View, self string, now time.Time) 
 
 // pairTargets returns the pairIndex, at most a second old unless there are very many targets.
 func (l *localTargets) pairTargets() pairIndex {
-	return l.paired.getThrottled(l.cfg.Now(), cacheTTL, func() pairIndex {
+	return l.paired.GetThrottled(l.cfg.Now(), poll.CacheTTL, func() pairIndex {
 		view := l.cfg.View.Load()
 		now := l.cfg.Now()
 
@@ -120,7 +121,7 @@ func (l *localTargets) restrictToPair(s *targetSet, partner string) *targetSet {
 // A pairChecker compares this node's shared targets with those of its partners. It belongs to Run.
 type pairChecker struct {
 	cfg      *Config
-	poller   *poller
+	poller   *poll.Poller
 	local    *localTargets
 	comparer *targetComparer
 
@@ -205,9 +206,9 @@ func (c *pairChecker) checkPairs(ctx context.Context, all map[string]*componentD
 		check.polledAt = now
 	}
 
-	req := request{Want: wantPair, Partner: c.cfg.Self}
-	polled := pollPeers(ctx, c.poller, peers, req, func() brief { return brief{} })
-	for _, theirs := range polled.responses[1:] {
+	req := poll.Request{Want: poll.WantPair, Partner: c.cfg.Self}
+	polled := poll.Peers(ctx, c.poller, peers, req, func() brief { return brief{} })
+	for _, theirs := range polled.Responses[1:] {
 		c.checkPair(ctx, theirs, all)
 	}
 
@@ -225,25 +226,25 @@ func (c *pairChecker) reset() {
 }
 
 // checkPair compares the brief of a partner with this node's, and updates the partner's pairCheck.
-func (c *pairChecker) checkPair(ctx context.Context, theirs nodeResponse[brief], all map[string]*componentDigests) {
+func (c *pairChecker) checkPair(ctx context.Context, theirs poll.Response[brief], all map[string]*componentDigests) {
 	now := c.cfg.Now()
-	ours := nodeResponse[brief]{node: c.cfg.Self, value: c.local.describePair(theirs.node)}
-	pair := groupDigests([]nodeResponse[brief]{ours, theirs}, c.cfg.View.Load(), now)
+	ours := poll.Response[brief]{Node: c.cfg.Self, Value: c.local.describePair(theirs.Node)}
+	pair := groupDigests([]poll.Response[brief]{ours, theirs}, c.cfg.View.Load(), now)
 	maps.DeleteFunc(pair, func(id string, _ *componentDigests) bool { return all[id] == nil || !all[id].isPartial })
 
-	check := c.byPartner[theirs.node]
+	check := c.byPartner[theirs.Node]
 	check.dropVanished(pair)
 	for _, id := range slices.Sorted(maps.Keys(pair)) {
-		pair[id].partner = theirs.node
+		pair[id].partner = theirs.Node
 		covered, _ := check.checkCoverage(ctx, pair[id], now)
 		if covered.HasProblem() {
-			check.faults = append(check.faults, fleet.PairCoverage{theirs.node, covered})
+			check.faults = append(check.faults, fleet.PairCoverage{theirs.Node, covered})
 		}
 	}
 
 	check.last = now
 	if len(check.components)+len(check.faults) == 0 {
-		check.agreed = ours.value.computeChecksum()
+		check.agreed = ours.Value.computeChecksum()
 	}
 }
 

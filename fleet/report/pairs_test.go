@@ -77,7 +77,7 @@ func TestAnyNodeReportsTheCoverageOfSharedDiscovery(t *testing.T) {
 			w.nodes[stale.Name].listPods(func(pod int) bool { return nameHost(pod) != nameHost(7) })
 			check(sharedPods / 50)
 			for _, h := range w.nodes {
-				page, _ := h.Targets(t.Context(), Query{URL: "http://10.0.0.7:9100/metrics"})
+				page, _ := h.Targets(t.Context(), fleet.TargetQuery{URL: "http://10.0.0.7:9100/metrics"})
 				if len(page.Targets) != 1 || page.Targets[0].Why != stale.Name+" should scrape it but does not know it" {
 					t.Fatalf("%s finds %+v", h.name, page.Targets)
 				}
@@ -92,7 +92,7 @@ func TestAnyNodeListsAllTargetsOfSharedDiscovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSharedDiscoveryCluster(t, 5)
 		for _, h := range w.nodes {
-			page, _ := h.Targets(t.Context(), Query{Limit: 1000})
+			page, _ := h.Targets(t.Context(), fleet.TargetQuery{Limit: 1000})
 			if page.Total != sharedPods || len(page.Targets) != sharedPods {
 				t.Fatalf("%s lists %d of %d targets", h.name, len(page.Targets), page.Total)
 			}
@@ -121,7 +121,7 @@ func TestEachDroppedPodIsReportedByOneNode(t *testing.T) {
 			h.applyConfig()
 		}
 		for _, h := range w.nodes {
-			found := h.FindDroppedByPeers(t.Context(), DroppedQuery{Text: ":9100", Limit: 3})
+			found := h.FindDroppedByPeers(t.Context(), fleet.DroppedQuery{Text: ":9100", Limit: 3})
 			own := h.cfg.Explain(func(before, _ telemetry.Labels) bool { return !h.IsReportedByPeer(before) })
 			if found.Count+len(own) != sharedPods || len(found.Targets) != 4*3 {
 				t.Errorf("%s finds %d itself, and %d with %d rows on its peers", h.name, len(own), found.Count, len(found.Targets))

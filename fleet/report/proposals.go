@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
@@ -22,7 +23,7 @@ type Proposals struct {
 // result, so that an open page costs little.
 type proposer struct {
 	meter  *volumeMeter
-	poller *poller
+	poller *poll.Poller
 
 	mu     sync.Mutex
 	query  volume.Query
@@ -36,20 +37,20 @@ func (p *proposer) proposeRules(ctx context.Context, q volume.Query, matchers se
 		return cached
 	}
 	start := time.Now()
-	ctx = detachContext(ctx)
+	ctx = poll.DetachContext(ctx)
 
-	req := request{Want: wantFamilies, Volume: q}
-	families := pollAll(ctx, p.poller, req, func() []volume.FamilyCount { return p.meter.countFamilies(q) })
-	candidates := volume.ListCandidates(slices.Concat(families.values()...), q.Limit)
+	req := poll.Request{Want: poll.WantFamilies, Volume: q}
+	families := poll.All(ctx, p.poller, req, func() []volume.FamilyCount { return p.meter.countFamilies(q) })
+	candidates := volume.ListCandidates(slices.Concat(families.Values()...), q.Limit)
 
-	req = request{Want: wantGroups, Volume: q, Candidates: candidates}
-	groups := pollAll(ctx, p.poller, req, func() [][]volume.GroupCount { return p.meter.countGroups(q, candidates) })
+	req = poll.Request{Want: poll.WantGroups, Volume: q, Candidates: candidates}
+	groups := poll.All(ctx, p.poller, req, func() [][]volume.GroupCount { return p.meter.countGroups(q, candidates) })
 
 	result := &Proposals{
-		Families: volume.Propose(matchers, candidates, slices.Concat(groups.values()...)),
-		Silent:   fleet.NonNil(groups.silent),
+		Families: volume.Propose(matchers, candidates, slices.Concat(groups.Values()...)),
+		Silent:   fleet.NonNil(groups.Silent),
 	}
-	for _, s := range families.silent {
+	for _, s := range families.Silent {
 		if !slices.ContainsFunc(result.Silent, func(other fleet.Silent) bool { return other.Name == s.Name }) {
 			result.Silent = append(result.Silent, s)
 		}
@@ -59,7 +60,7 @@ func (p *proposer) proposeRules(ctx context.Context, q volume.Query, matchers se
 	defer p.mu.Unlock()
 	p.query = q
 	p.result = result
-	p.until = start.Add(min(throttleFactor*time.Since(start), 30*time.Second))
+	p.until = start.Add(min(poll.ThrottleFactor*time.Since(start), 30*time.Second))
 	return result
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -18,16 +18,16 @@ import (
 // defaultLimit is the page length for a query without a limit.
 const defaultLimit = 50
 
-// A matcher is a compiled Query.
+// A matcher is a compiled TargetQuery.
 type matcher struct {
-	Query
+	fleet.TargetQuery
 	labels selector.Selector
 	text   string // lower case
 }
 
-// compile validates q and parses its selector.
-func (q Query) compile() (matcher, error) {
-	m := matcher{Query: q, text: strings.ToLower(strings.TrimSpace(q.Text))}
+// compileQuery validates q and parses its selector.
+func compileQuery(q fleet.TargetQuery) (matcher, error) {
+	m := matcher{TargetQuery: q, text: strings.ToLower(strings.TrimSpace(q.Text))}
 	m.URL = status.HidePasswords(q.URL) // the URLs of targets are redacted too
 
 	var err error
@@ -132,7 +132,7 @@ func containsFold(text, substr string) bool {
 	return strings.Contains(strings.ToLower(text), substr)
 }
 
-// sortOrders has the comparison for each value of Query.Sort.
+// sortOrders has the comparison for each value of TargetQuery.Sort.
 var sortOrders = map[string]func(a, b rowWithOwner) int{
 	"":         func(a, b rowWithOwner) int { return cmp.Compare(a.URL, b.URL) },
 	"url":      func(a, b rowWithOwner) int { return cmp.Compare(a.URL, b.URL) },
@@ -156,7 +156,7 @@ func (t *targetTable) selectPage(m matcher) Page {
 	p := Page{Total: len(t.rows), Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
 	p.NoLabel = m.requiredLabels()
-	p.Jobs = newJobCounts(m.Query)
+	p.Jobs = newJobCounts(m.TargetQuery)
 
 	for i := range t.rows {
 		r := &t.rows[i]
@@ -180,19 +180,4 @@ func (t *targetTable) selectPage(m matcher) Page {
 		p.Targets = append(p.Targets, t.buildPlacement(l.targetRow))
 	}
 	return p
-}
-
-// A Query selects placements.
-type Query struct {
-	Text          string    // part of a URL or of a label's value
-	Matchers      string    // label selector as in PromQL: {job="a",env=~"p.*"}
-	Component     string    // ID; "": all
-	Owner         string    // node; "": all
-	Health        string    // unknown, up or down; "": all
-	Sort          string    // url (default), owner, health, duration or samples; a leading - reverses the order
-	URL           string    // exact URL of the target; "": any
-	Key           owner.Key // of the target; 0: any
-	Offset, Limit int       // Limit 0: 50
-
-	ByJob bool `json:",omitempty"` // count the targets of each job, and sort equal ones by job
 }

@@ -38,7 +38,7 @@ func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
 	shown := targetRow{URL: status.HidePasswords("http://me:hunter2@h/?token=hunter2&module=a")}
 	f := func(url string, found bool) {
 		t.Helper()
-		m, err := Query{URL: url}.compile()
+		m, err := compileQuery(fleet.TargetQuery{URL: url})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 		"health":   func(a, b *Placement) bool { return healthRank[a.Health] < healthRank[b.Health] },
 	}
 	for name, before := range less {
-		for _, q := range []Query{{}, {Component: "x"}, {Owner: "b"}, {Health: status.Down}, {Matchers: `{n=~"[0-3]"}`}, {Text: "h:1"}} {
+		for _, q := range []fleet.TargetQuery{{}, {Component: "x"}, {Owner: "b"}, {Health: status.Down}, {Matchers: `{n=~"[0-3]"}`}, {Text: "h:1"}} {
 			var all []Placement
 			want := 0
 			for i := range tab.rows {
@@ -77,7 +77,7 @@ func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 			q.Sort = name
 			q.Limit = 7
 			for q.Offset = 0; ; q.Offset += 7 {
-				m, err := q.compile()
+				m, err := compileQuery(q)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -109,17 +109,17 @@ func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 }
 
 func TestInvalidQueriesAreExplained(t *testing.T) {
-	f := func(q Query, want string) {
+	f := func(q fleet.TargetQuery, want string) {
 		t.Helper()
-		if _, err := q.compile(); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := compileQuery(q); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v; want %s", q, err, want)
 		}
 	}
-	f(Query{Health: "ill"}, `health "ill"`)
-	f(Query{Sort: "name"}, `sort "name"`)
-	f(Query{Offset: -1}, "must not be negative")
-	f(Query{Matchers: "{"}, "closing brace")
-	f(Query{Matchers: "api"}, `such as job="api"`)
+	f(fleet.TargetQuery{Health: "ill"}, `health "ill"`)
+	f(fleet.TargetQuery{Sort: "name"}, `sort "name"`)
+	f(fleet.TargetQuery{Offset: -1}, "must not be negative")
+	f(fleet.TargetQuery{Matchers: "{"}, "closing brace")
+	f(fleet.TargetQuery{Matchers: "api"}, `such as job="api"`)
 }
 
 // Every node reports the actual owner of each target.
@@ -130,7 +130,7 @@ func TestPlacementsMatchView(t *testing.T) {
 		w.nodes["c"].setTargets(newAddresses(55)...)
 		view := w.nodes["a"].view.Load()
 		for _, node := range w.names {
-			page, err := w.nodes[node].Targets(t.Context(), Query{Limit: 100})
+			page, err := w.nodes[node].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 			if err != nil || page.Total != 60 {
 				t.Fatalf("%s: %d targets, %v", node, page.Total, err)
 			}
@@ -162,7 +162,7 @@ func TestUnclusteredTargetsAreListedPerNode(t *testing.T) {
 			h.clustered = false
 		}
 		w.setTargets(func(node string) []string { return append(newAddresses(2), "own-"+node+":1") })
-		page, err := w.nodes["b"].Targets(t.Context(), Query{Sort: "owner"})
+		page, err := w.nodes["b"].Targets(t.Context(), fleet.TargetQuery{Sort: "owner"})
 		if err != nil || page.Total != 6 {
 			t.Fatalf("%d targets, %v", page.Total, err)
 		}
@@ -184,8 +184,8 @@ func TestAlloyPeersAreReported(t *testing.T) {
 			h.peers = append(h.peers, fleet.Peer{Name: "alloy", Addr: "alloy:1", State: "participant", Foreign: true})
 		}
 		w.setTargets(func(string) []string { return newAddresses(30) })
-		page, err := w.nodes["a"].Targets(t.Context(), Query{Owner: "alloy"})
-		if err != nil || page.Matched == 0 || page.Silent[0].Reason != errForeign.Error() {
+		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Owner: "alloy"})
+		if err != nil || page.Matched == 0 || page.Silent[0].Reason != "it is a node of Grafana Alloy, which does not report" {
 			t.Errorf("%d targets, silent %v, %v", page.Matched, page.Silent, err)
 		}
 		stop := w.run()
@@ -205,7 +205,7 @@ func TestSingleNodeReportsWithoutCluster(t *testing.T) {
 	if len(f.Nodes) != 1 || f.Nodes[0].Name != "me" || len(f.Silent) != 0 || f.Nodes[0].Load.Owned != 1 {
 		t.Errorf("%+v", f)
 	}
-	page, err := r.Targets(t.Context(), Query{URL: "http://h/"})
+	page, err := r.Targets(t.Context(), fleet.TargetQuery{URL: "http://h/"})
 	if err != nil || page.Matched != 1 || page.Targets[0].Owner != "me" || page.Targets[0].Why != "the only node that serves" {
 		t.Errorf("%+v, %v", page, err)
 	}

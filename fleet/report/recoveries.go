@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // Peers keep copies of a node's outages, and count them when they take over its targets. A node can
@@ -23,16 +23,9 @@ const (
 	maxRecoveriesPerRequest = 1000
 )
 
-// A recovery is the successful scrape that has ended an outage.
-type recovery struct {
-	Component string    `json:"c"`
-	Key       owner.Key `json:"k,string"`
-	At        time.Time `json:"a"`
-}
-
 // endOutages removes the outages that precede the recoveries, and remembers the recoveries, because
 // older copies of these outages may still arrive.
-func (o *outageTracker) endOutages(list []recovery) {
+func (o *outageTracker) endOutages(list []poll.Recovery) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -59,7 +52,7 @@ func (o *outageTracker) hasEnded(out Outage) bool {
 
 // recordRecoveries ends the outages whose recovery this node has observed, and queues the
 // recoveries for its peers. It forgets old recoveries.
-func (o *outageTracker) recordRecoveries(list []recovery, now time.Time) {
+func (o *outageTracker) recordRecoveries(list []poll.Recovery, now time.Time) {
 	o.endOutages(list)
 
 	o.mu.Lock()
@@ -71,7 +64,7 @@ func (o *outageTracker) recordRecoveries(list []recovery, now time.Time) {
 }
 
 // takeUnannounced removes and returns the recoveries that are queued for peers.
-func (o *outageTracker) takeUnannounced() []recovery {
+func (o *outageTracker) takeUnannounced() []poll.Recovery {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -108,7 +101,7 @@ func (r *outageReaders) filter(peers []fleet.Peer) []fleet.Peer {
 // announceRecoveries sends recoveries to the peers that poll this node's outages, until ctx is done.
 // While it lists outages, it calls scanTargets often to notice their end.
 func (e *outageExchange) announceRecoveries(ctx context.Context, scanTargets func()) {
-	pause := cacheTTL
+	pause := poll.CacheTTL
 	var due <-chan time.Time
 
 	for {
@@ -119,13 +112,13 @@ func (e *outageExchange) announceRecoveries(ctx context.Context, scanTargets fun
 		case <-due:
 			start := time.Now()
 			scanTargets()
-			pause = max(cacheTTL, recoveryScanFactor*time.Since(start))
+			pause = max(poll.CacheTTL, recoveryScanFactor*time.Since(start))
 		}
 
 		for batch := range slices.Chunk(e.outages.takeUnannounced(), maxRecoveriesPerRequest) {
 			peers := e.readers.filter(e.cfg.ListLivePeers())
-			req := request{Want: wantRecovered, Recoveries: batch}
-			pollPeers(ctx, e.poller, peers, req, func() struct{} { return struct{}{} })
+			req := poll.Request{Want: poll.WantRecovered, Recoveries: batch}
+			poll.Peers(ctx, e.poller, peers, req, func() struct{} { return struct{}{} })
 		}
 
 		due = nil

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
@@ -75,10 +76,8 @@ type Config struct {
 	// Follow returns this node's part of Why. Like Try, it may send requests to targets.
 	Follow func(context.Context, explain.Query) explain.Report
 
-	Ask func(ctx context.Context, node string, body []byte) ([]byte, error) // calls Answer on a peer
-
-	// Watched returns the names of the peers that this node polls at rest in a cluster of more than
-	// 16 nodes. These links must connect all nodes. If it is nil, the node polls all peers.
+	// Ask and Watched are as in poll.Config. Ask must call Answer on the peer.
+	Ask     func(ctx context.Context, node string, body []byte) ([]byte, error)
 	Watched func() []string
 
 	// PublishChecksum sends a value to the nodes that watch this one. LookUpChecksum returns that
@@ -94,27 +93,13 @@ type Config struct {
 	History []byte
 }
 
-const (
-	// requestTimeout limits the wait for a peer, so that a frozen node does not block the report on
-	// the others.
-	requestTimeout = 2 * time.Second
-
-	// cacheTTL is how long a result is reused, so that ten open pages do not cause ten times the
-	// work.
-	cacheTTL = time.Second
-
-	// maxStaleAge is the age up to which a stale result is better than waiting, as in the header of
-	// each page.
-	maxStaleAge = 6 * time.Second
-)
-
 // A Reporter reports on the whole fleet from this node. It is safe for concurrent use.
 type Reporter struct {
 	cfg Config
 
 	// The package comment describes the parts.
 	observer       *fleet.Observer
-	poller         *poller
+	poller         *poll.Poller
 	local          *localTargets
 	briefs         *briefExchange
 	configDiffs    *configDiffCache
@@ -133,10 +118,10 @@ type Reporter struct {
 	copies  copyStore
 
 	lastCheck  *cell.Cell[checkResult] // set by Run
-	nodes      cachedValue[pollResult[fleet.Node]]
-	jobs       cachedValue[[]fleet.Job]
-	signals    cachedValue[Signals]
-	eventLists cachedValue[[][]fleet.Event] // events of each node
+	nodes      poll.Cached[poll.Result[fleet.Node]]
+	jobs       poll.Cached[[]fleet.Job]
+	signals    poll.Cached[Signals]
+	eventLists poll.Cached[[][]fleet.Event] // events of each node
 	refresh    chan struct{}                // signals Run to poll the nodes again
 }
 
@@ -159,7 +144,7 @@ func New(cfg Config) *Reporter {
 // createParts creates each part after the parts that it uses.
 func (r *Reporter) createParts() {
 	cfg := &r.cfg
-	r.poller = &poller{cfg: cfg}
+	r.poller = poll.New(poll.Config{Env: cfg.Env, Ask: cfg.Ask, Watched: cfg.Watched})
 	r.outages = newOutageTracker()
 	r.volume = &volumeMeter{cfg: cfg}
 	r.proposer = &proposer{meter: r.volume, poller: r.poller}
@@ -209,7 +194,7 @@ func (r *Reporter) createParts() {
 // Node returns the status of this node.
 func (r *Reporter) Node() fleet.Node {
 	n := r.describeSelf()
-	n.Jobs = r.jobs.getThrottled(r.cfg.Now(), cacheTTL, r.countJobs)
+	n.Jobs = r.jobs.GetThrottled(r.cfg.Now(), poll.CacheTTL, r.countJobs)
 	return n
 }
 
@@ -244,11 +229,11 @@ func (r *Reporter) describeSelf() fleet.Node {
 // Fleet returns the status of all nodes and the results derived from it. It takes as long as the
 // slowest node, at most two seconds.
 func (r *Reporter) Fleet(ctx context.Context) fleet.Status {
-	polled := r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[fleet.Node] {
-		ctx := detachContext(ctx)
-		polled := pollAll(ctx, r.poller, request{Want: wantNode}, r.Node)
-		r.configDiffs.fetchDifferences(ctx, updateDrift(r.findCheck(polled).drift, polled.values()), polled.values())
-		r.duplicates.update(ctx, polled.values())
+	polled := r.nodes.Get(r.cfg.Now(), poll.CacheTTL, func() poll.Result[fleet.Node] {
+		ctx := poll.DetachContext(ctx)
+		polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantNode}, r.Node)
+		r.configDiffs.fetchDifferences(ctx, updateDrift(r.findCheck(polled).drift, polled.Values()), polled.Values())
+		r.duplicates.update(ctx, polled.Values())
 		return polled
 	})
 	return r.buildStatus(polled)
@@ -257,20 +242,20 @@ func (r *Reporter) Fleet(ctx context.Context) fleet.Status {
 // Problems returns the problems of the fleet from the last poll. It waits for a new poll only if
 // the last one is at least six seconds old.
 func (r *Reporter) Problems(ctx context.Context) []fleet.Problem {
-	polled, age := r.nodes.peek(r.cfg.Now())
-	if age >= maxStaleAge {
+	polled, age := r.nodes.Peek(r.cfg.Now())
+	if age >= poll.MaxStaleAge {
 		return r.Fleet(ctx).Problems
 	}
 
-	if age >= cacheTTL {
+	if age >= poll.CacheTTL {
 		syncs.Notify(r.refresh)
 	}
 	return r.buildStatus(polled).Problems
 }
 
 // buildStatus merges the nodes' responses with the result of the last check.
-func (r *Reporter) buildStatus(polled pollResult[fleet.Node]) fleet.Status {
-	f := fleet.NewStatus(r.cfg.Env, polled.values(), polled.silent)
+func (r *Reporter) buildStatus(polled poll.Result[fleet.Node]) fleet.Status {
+	f := fleet.NewStatus(r.cfg.Env, polled.Values(), polled.Silent)
 	f.Cluster = r.cfg.Cluster
 
 	found := r.findCheck(polled)
@@ -284,8 +269,8 @@ func (r *Reporter) buildStatus(polled pollResult[fleet.Node]) fleet.Status {
 
 // Targets returns the targets that q selects, across all components and nodes. It fails if q is
 // invalid.
-func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
-	match, err := q.compile()
+func (r *Reporter) Targets(ctx context.Context, q fleet.TargetQuery) (Page, error) {
+	match, err := compileQuery(q)
 	if err != nil {
 		return Page{}, err
 	}
@@ -294,8 +279,8 @@ func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
 
 // Events returns the merged events of all nodes, oldest first.
 func (r *Reporter) Events(ctx context.Context) []fleet.Event {
-	lists := r.eventLists.get(r.cfg.Now(), cacheTTL, func() [][]fleet.Event {
-		return pollAll(detachContext(ctx), r.poller, request{Want: wantEvents}, r.listLocalEvents).values()
+	lists := r.eventLists.Get(r.cfg.Now(), poll.CacheTTL, func() [][]fleet.Event {
+		return poll.All(poll.DetachContext(ctx), r.poller, poll.Request{Want: poll.WantEvents}, r.listLocalEvents).Values()
 	})
 	return fleet.MergeEvents(lists...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // In a large cluster, a node requests briefs only from the peers that it watches. One node, the surveyor,
@@ -55,8 +56,8 @@ const (
 )
 
 // collectBriefs requests the briefs that one comparison needs, and updates this node's overview.
-func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (briefs pollResult[brief], s scope) {
-	peers, isLarge := e.poller.listWatched()
+func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (briefs poll.Result[brief], s scope) {
+	peers, isLarge := e.poller.ListWatched()
 	switch {
 	case !isLarge:
 		s = smallCluster
@@ -69,7 +70,7 @@ func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (bri
 	isSurveyDue := e.overview.Load().Differs || time.Since(e.surveyedAt) >= surveyInterval
 	if s == largeCluster && isSurveyDue {
 		e.surveyedAt = time.Now()
-		briefs = pollAll(ctx, e.poller, request{Want: wantBrief}, e.buildBrief)
+		briefs = poll.All(ctx, e.poller, poll.Request{Want: poll.WantBrief}, e.buildBrief)
 	} else {
 		briefs = e.pollWatched(ctx, peers)
 	}
@@ -77,14 +78,14 @@ func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (bri
 	var found overview
 	if isLarge {
 		if isChurning {
-			ignoreViews(briefs.responses)
+			ignoreViews(briefs.Responses)
 		}
-		found.Differs = hasDifference(briefs.responses, e.cfg.View.Load(), e.cfg.Now())
-		found.Peaks = mergePeaks(briefs.responses)
+		found.Differs = hasDifference(briefs.Responses, e.cfg.View.Load(), e.cfg.Now())
+		found.Peaks = mergePeaks(briefs.Responses)
 	}
 
-	e.publishOverview(briefs.responses[0].value, found)
-	e.peersAreUp.Store(rulesOutOutages(briefs.responses[1:]))
+	e.publishOverview(briefs.Responses[0].Value, found)
+	e.peersAreUp.Store(rulesOutOutages(briefs.Responses[1:]))
 	if s == largeCluster && found.Differs && !isSurveyDue { // the survey is due now
 		return e.collectBriefs(ctx, isChurning)
 	}
@@ -104,30 +105,30 @@ func (e *briefExchange) isSurveyor() bool {
 
 // findCheck returns the latest check of the whole cluster. If no surveyor responds with one, this node
 // stands in.
-func (r *Reporter) findCheck(polled pollResult[fleet.Node]) checkResult {
+func (r *Reporter) findCheck(polled poll.Result[fleet.Node]) checkResult {
 	own := r.lastCheck.Load()
 	if own.scope == smallCluster {
 		return own
 	}
 
 	// Of two nodes that survey, the later one by name only stands in, and has had less time.
-	i := slices.IndexFunc(polled.responses[1:], func(s nodeResponse[fleet.Node]) bool {
-		hasPriority := own.scope == watchedPeers || s.node < r.cfg.Self
-		return s.value.Coverage != nil && hasPriority
+	i := slices.IndexFunc(polled.Responses[1:], func(s poll.Response[fleet.Node]) bool {
+		hasPriority := own.scope == watchedPeers || s.Node < r.cfg.Self
+		return s.Value.Coverage != nil && hasPriority
 	})
 	if i < 0 {
 		r.briefs.standInUntil.Store(r.cfg.Now().Add(standInPeriod))
 		return own
 	}
 
-	surveyor := &polled.responses[1+i].value
+	surveyor := &polled.Responses[1+i].Value
 	return checkResult{coverage: surveyor.Coverage, drift: surveyor.Drift}
 }
 
 // ignoreViews gives all briefs the View of the first, so that no comparison finds a difference in it.
-func ignoreViews(briefs []nodeResponse[brief]) {
+func ignoreViews(briefs []poll.Response[brief]) {
 	for i := 1; i < len(briefs); i++ {
-		briefs[i].value.View = briefs[0].value.View
+		briefs[i].Value.View = briefs[0].Value.View
 	}
 }
 
@@ -138,7 +139,7 @@ func hasChangeNearby(view owner.View, now time.Time) bool {
 }
 
 // hasDifference reports whether nodes differ in their configuration, shared targets or View.
-func hasDifference(briefs []nodeResponse[brief], view owner.View, now time.Time) bool {
+func hasDifference(briefs []poll.Response[brief], view owner.View, now time.Time) bool {
 	for _, c := range groupDigests(briefs, view, now) {
 		if c.clustered && !c.isConsistent() {
 			return true
@@ -147,15 +148,15 @@ func hasDifference(briefs []nodeResponse[brief], view owner.View, now time.Time)
 
 	configs := map[string]bool{}
 	for _, s := range briefs {
-		if s.value.Config != "" {
-			configs[s.value.Config] = true
+		if s.Value.Config != "" {
+			configs[s.Value.Config] = true
 		}
 	}
 	return len(configs) > 1
 }
 
 // mergePeaks returns the peaks that follow from briefs, of which the first is this node's.
-func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
+func mergePeaks(briefs []poll.Response[brief]) map[string]peakCount {
 	peaks := map[string]peakCount{}
 	add := func(component string, p peakCount) {
 		old := peaks[component]
@@ -167,14 +168,14 @@ func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
 	}
 
 	for i, s := range briefs {
-		for _, d := range s.value.Digests {
+		for _, d := range s.Value.Digests {
 			if !d.Clustered {
 				add(d.Component, peakCount{Count: d.Count, Hops: min(i, 1)})
 			}
 		}
 
 		if i > 0 {
-			for component, p := range s.value.Overview.Peaks {
+			for component, p := range s.Value.Overview.Peaks {
 				add(component, peakCount{Count: p.Count, Hops: p.Hops + 1})
 			}
 		}
@@ -186,7 +187,7 @@ func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
 func addPeaks(all map[string]*componentDigests, peaks map[string]peakCount) {
 	for component, p := range peaks {
 		if all[component] == nil {
-			all[component] = &componentDigests{component: component, interval: forever}
+			all[component] = &componentDigests{component: component, interval: poll.Forever}
 		}
 		if c := all[component]; !c.clustered {
 			c.peak = p.Count

@@ -259,7 +259,7 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 			failAll()
 		}
 		time.Sleep(2 * outagePollInterval)
-		page, err := w.nodes["n000"].Targets(t.Context(), Query{Health: status.Down, Limit: 200})
+		page, err := w.nodes["n000"].Targets(t.Context(), fleet.TargetQuery{Health: status.Down, Limit: 200})
 		if err != nil || len(page.Targets) != 200 {
 			t.Fatalf("%d targets are down: %v", len(page.Targets), err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
@@ -19,15 +20,15 @@ type Shapes struct {
 
 // SampleShapes returns the shapes of the series that all nodes send.
 func (r *Reporter) SampleShapes(ctx context.Context) Shapes {
-	polled := pollAll(ctx, r.poller, request{Want: wantShapes}, r.volume.sampleShapes)
-	shapes := Shapes{Samples: []volume.Sample{}, IsComplete: len(polled.silent) == 0}
+	polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantShapes}, r.volume.sampleShapes)
+	shapes := Shapes{Samples: []volume.Sample{}, IsComplete: len(polled.Silent) == 0}
 
 	type key struct {
 		component string
 		shape     uint64
 	}
 	seen := map[key]bool{}
-	for _, s := range slices.Concat(polled.values()...) {
+	for _, s := range slices.Concat(polled.Values()...) {
 		shapes.IsComplete = shapes.IsComplete && len(s.Series) == s.Total
 
 		s.Series = slices.DeleteFunc(s.Series, func(series labels.Labels) bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // Signals holds the throughput of each signal that is in use, summed over all nodes. It is the
@@ -27,27 +28,27 @@ const signalsTTLPerPeer = 150 * time.Millisecond
 // Signals returns the items that enter and leave the fleet, with an hour of history.
 func (r *Reporter) Signals(ctx context.Context) Signals {
 	peers := r.cfg.ListLivePeers()
-	ttl := max(cacheTTL, time.Duration(len(peers))*signalsTTLPerPeer)
-	return r.signals.get(r.cfg.Now(), ttl, func() Signals { return r.pollSignals(detachContext(ctx), peers) })
+	ttl := max(poll.CacheTTL, time.Duration(len(peers))*signalsTTLPerPeer)
+	return r.signals.Get(r.cfg.Now(), ttl, func() Signals { return r.pollSignals(poll.DetachContext(ctx), peers) })
 }
 
 func (r *Reporter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals {
 	q := accounting.Query{}.Normalize(r.cfg.Now())
-	req := request{Want: wantBalance, Balance: q, BySignal: true}
-	polled := pollPeers(ctx, r.poller, peers, req, func() nodeSignals { return r.sumLocalSignals(q) })
+	req := poll.Request{Want: poll.WantBalance, Balance: q, BySignal: true}
+	polled := poll.Peers(ctx, r.poller, peers, req, func() nodeSignals { return r.sumLocalSignals(q) })
 
 	var parts [][]accounting.Signal
 	var sizes []clusterSize
-	for _, response := range polled.responses {
-		parts = append(parts, response.value.Signals)
-		sizes = append(sizes, response.value.Sizes...)
+	for _, response := range polled.Responses {
+		parts = append(parts, response.Value.Signals)
+		sizes = append(sizes, response.Value.Sizes...)
 	}
 
 	// A large cluster relies on the copies of the neighbours, which take less memory.
 	if len(peers) <= fleet.MaxSmallPeers {
-		r.copies.addResponses(peers, polled.responses, q.End)
+		r.copies.addResponses(peers, polled.Responses, q.End)
 	}
-	for _, c := range selectCopies(r.copies.list(), polled.responses, q.End) {
+	for _, c := range selectCopies(r.copies.list(), polled.Responses, q.End) {
 		part, partSizes := c.resample(q.End)
 		parts = append(parts, part)
 		sizes = append(sizes, partSizes...)
@@ -57,10 +58,10 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals 
 	markMissing(sums, sizes)
 
 	return Signals{
-		Nodes:          len(polled.responses),
+		Nodes:          len(polled.Responses),
 		Window:         q.Window,
 		Signals:        sums,
-		Silent:         fleet.NonNil(polled.silent),
+		Silent:         fleet.NonNil(polled.Silent),
 		WithoutHistory: []string{},
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 const (
@@ -93,12 +94,12 @@ func keepLatestCopies(copies []historyCopy, now time.Time) (list []historyCopy) 
 }
 
 // selectCopies returns a copy of each history that is in none of the responses.
-func selectCopies(own []historyCopy, responses []nodeResponse[nodeSignals], now time.Time) []historyCopy {
+func selectCopies(own []historyCopy, responses []poll.Response[nodeSignals], now time.Time) []historyCopy {
 	copies := slices.Clone(own)
 	starts := map[string]time.Time{}
 	for _, response := range responses {
-		copies = append(copies, response.value.Copies...)
-		starts[response.node] = response.value.Since
+		copies = append(copies, response.Value.Copies...)
+		starts[response.Node] = response.Value.Since
 	}
 
 	// After a rollback the start is zero, and the node may have continued any of its histories.
@@ -116,7 +117,7 @@ type copyStore struct {
 }
 
 // addResponses stores the histories of the peers that have responded to a query that ends at end.
-func (s *copyStore) addResponses(peers []fleet.Peer, responses []nodeResponse[nodeSignals], end time.Time) {
+func (s *copyStore) addResponses(peers []fleet.Peer, responses []poll.Response[nodeSignals], end time.Time) {
 	instances := map[string]string{}
 	for _, p := range peers {
 		instances[p.Name] = cmp.Or(instances[p.Name], p.Instance)
@@ -124,9 +125,9 @@ func (s *copyStore) addResponses(peers []fleet.Peer, responses []nodeResponse[no
 
 	var added []historyCopy
 	for _, response := range responses {
-		instance, isPeer := instances[response.node]
-		if isPeer && !response.value.Since.IsZero() {
-			c := newHistoryCopy(response.node, response.value, end)
+		instance, isPeer := instances[response.Node]
+		if isPeer && !response.Value.Since.IsZero() {
+			c := newHistoryCopy(response.Node, response.Value, end)
 			c.instance = instance
 			added = append(added, c)
 		}
@@ -159,10 +160,10 @@ func (r *Reporter) followNeighbour(ctx context.Context) {
 	for r.cfg.Balances != nil && backoff.Sleep(ctx, copyEvery) {
 		peers := chooseNeighbour(r.cfg.Self, r.cfg.ListLivePeers())
 		q := accounting.Query{}.Normalize(r.cfg.Now())
-		req := request{Want: wantBalance, Balance: q, BySignal: true}
+		req := poll.Request{Want: poll.WantBalance, Balance: q, BySignal: true}
 
-		polled := pollPeers(ctx, r.poller, peers, req, func() nodeSignals { return nodeSignals{} })
-		r.copies.addResponses(peers, polled.responses, q.End)
+		polled := poll.Peers(ctx, r.poller, peers, req, func() nodeSignals { return nodeSignals{} })
+		r.copies.addResponses(peers, polled.Responses, q.End)
 	}
 }
 

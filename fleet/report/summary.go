@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -18,8 +19,8 @@ import (
 // very many.
 func (l *localTargets) loadSummary() inventory {
 	now := l.cfg.Now()
-	return l.summary.getThrottled(now, cacheTTL, func() inventory {
-		before, _ := l.summary.peek(now)
+	return l.summary.GetThrottled(now, poll.CacheTTL, func() inventory {
+		before, _ := l.summary.Peek(now)
 		return l.buildSummary().withChangeTimes(before, now)
 	})
 }

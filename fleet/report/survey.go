@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -28,16 +29,16 @@ func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volu
 		return sum, nil, fmt.Errorf("a request can have at most %d removals", volume.MaxRemovals)
 	}
 
-	req := request{Want: wantSurvey, Survey: q}
+	req := poll.Request{Want: poll.WantSurvey, Survey: q}
 	if !q.Schedules {
-		req.timeout = surveyTimeout
+		req.Timeout = surveyTimeout
 	}
 
-	polled := pollAll(ctx, r.poller, req, func() volume.Survey { return r.volume.surveySeries(q) })
-	for _, part := range polled.values() {
+	polled := poll.All(ctx, r.poller, req, func() volume.Survey { return r.volume.surveySeries(q) })
+	for _, part := range polled.Values() {
 		sum.Add(part)
 	}
-	return sum, fleet.NonNil(polled.silent), nil
+	return sum, fleet.NonNil(polled.Silent), nil
 }
 
 // surveySeries returns this node's response to q.

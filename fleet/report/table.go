@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -39,39 +40,39 @@ type nodeTargets struct {
 // safe for concurrent use.
 type tableLoader struct {
 	cfg      *Config
-	poller   *poller
+	poller   *poll.Poller
 	local    *localTargets
 	observer *fleet.Observer
 
-	rows  cachedValue[targetTable]
+	rows  poll.Cached[targetTable]
 	lists targetListCache
 }
 
 // loadTable returns the targets of the fleet, at most a second old. It does not poll the given
 // silent nodes.
 func (l *tableLoader) loadTable(ctx context.Context, silent ...fleet.Silent) targetTable {
-	return l.rows.get(l.cfg.Now(), cacheTTL, func() targetTable {
-		ctx := detachContext(ctx)
+	return l.rows.Get(l.cfg.Now(), poll.CacheTTL, func() targetTable {
+		ctx := poll.DetachContext(ctx)
 		peers := slices.DeleteFunc(l.cfg.ListLivePeers(), func(p fleet.Peer) bool {
 			return slices.ContainsFunc(silent, func(s fleet.Silent) bool { return s.Name == p.Name })
 		})
 
-		polled := pollPeers(ctx, l.poller, peers, request{Want: wantServed}, l.local.listServed)
-		polled.silent = append(polled.silent, silent...)
-		reports, failed := l.fetchLists(ctx, polled.responses)
+		polled := poll.Peers(ctx, l.poller, peers, poll.Request{Want: poll.WantServed}, l.local.listServed)
+		polled.Silent = append(polled.Silent, silent...)
+		reports, failed := l.fetchLists(ctx, polled.Responses)
 
 		return targetTable{
 			at:      l.cfg.Now(),
 			view:    l.cfg.View.Load(),
 			rows:    buildRows(reports),
-			silent:  fleet.NonNil(append(polled.silent, failed...)),
+			silent:  fleet.NonNil(append(polled.Silent, failed...)),
 			history: newOwnerHistory(l.observer),
 		}
 	})
 }
 
 // expire frees the table if it has not been used recently.
-func (l *tableLoader) expire(now time.Time) { l.rows.expire(now) }
+func (l *tableLoader) expire(now time.Time) { l.rows.Expire(now) }
 
 // buildRows merges the targets of all nodes into rows.
 func buildRows(reports []nodeTargets) []targetRow {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/tap"
 )
 
@@ -17,8 +18,8 @@ func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []
 		return nil, nil, err
 	}
 
-	polled := pollAll(ctx, r.poller, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
-	return slices.Concat(polled.values()...), polled.silent, nil
+	polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantTap, Tap: req}, func() []tap.Item { return own })
+	return slices.Concat(polled.Values()...), polled.Silent, nil
 }
 
 func (r *Reporter) pollTapHere(req tap.Request) ([]tap.Item, error) {

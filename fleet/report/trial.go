@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -31,7 +32,7 @@ type Trial struct {
 // Try fetches a target from its owner and from two other nodes that list it. The result is reused for
 // 30 seconds. The error is an *UnknownTarget.
 func (r *Reporter) Try(ctx context.Context, component string, key owner.Key) ([]Trial, error) {
-	q := Query{Component: component, Key: key}
+	q := fleet.TargetQuery{Component: component, Key: key}
 	page, err := r.Targets(ctx, q)
 	isSpecific := key != 0 && component != ""
 	if err != nil || len(page.Targets) == 0 || !isSpecific {
@@ -44,20 +45,20 @@ func (r *Reporter) Try(ctx context.Context, component string, key owner.Key) ([]
 // use.
 type trialRunner struct {
 	cfg    *Config
-	poller *poller
+	poller *poll.Poller
 
 	results queryCache[[]Trial] // by target
 }
 
 // loadTrials returns the trials of the target that q selects, at most trialTTL old.
-func (r *trialRunner) loadTrials(ctx context.Context, q Query, p *Placement) []Trial {
-	return r.results.entryFor(q).get(r.cfg.Now(), trialTTL, func() []Trial {
+func (r *trialRunner) loadTrials(ctx context.Context, q fleet.TargetQuery, p *Placement) []Trial {
+	return r.results.entryFor(q).Get(r.cfg.Now(), trialTTL, func() []Trial {
 		trials := planTrials(p)
-		req := request{Want: wantTrial, Component: q.Component, Key: q.Key}
+		req := poll.Request{Want: poll.WantTrial, Component: q.Component, Key: q.Key}
 
 		var wg sync.WaitGroup
 		for i := range trials {
-			wg.Go(func() { r.runTrial(detachContext(ctx), &trials[i], req) })
+			wg.Go(func() { r.runTrial(poll.DetachContext(ctx), &trials[i], req) })
 		}
 		wg.Wait()
 		return trials
@@ -76,8 +77,8 @@ func planTrials(p *Placement) []Trial {
 }
 
 // runTrial fetches the target from t.Node, and stores the result in t.
-func (r *trialRunner) runTrial(ctx context.Context, t *Trial, req request) {
-	ctx, cancel := context.WithTimeout(ctx, trialTimeout+requestTimeout)
+func (r *trialRunner) runTrial(ctx context.Context, t *Trial, req poll.Request) {
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout+poll.Timeout)
 	defer cancel()
 
 	var s status.Scrape
@@ -85,7 +86,7 @@ func (r *trialRunner) runTrial(ctx context.Context, t *Trial, req request) {
 	if t.Node == r.cfg.Self {
 		s = r.tryHere(ctx, req)
 	} else {
-		s, err = sendRequest[status.Scrape](ctx, r.poller, fleet.Peer{Name: t.Node}, req)
+		s, err = poll.Send[status.Scrape](ctx, r.poller, fleet.Peer{Name: t.Node}, req)
 	}
 	if err != nil {
 		s.Err = "the node could not be asked: " + cmp.Or(context.Cause(ctx), err).Error()
@@ -98,7 +99,7 @@ func (r *trialRunner) runTrial(ctx context.Context, t *Trial, req request) {
 }
 
 // tryHere fetches the target from this node.
-func (r *trialRunner) tryHere(ctx context.Context, req request) status.Scrape {
+func (r *trialRunner) tryHere(ctx context.Context, req poll.Request) status.Scrape {
 	if r.cfg.Try == nil {
 		return status.Scrape{Err: "the node cannot fetch targets on request"}
 	}

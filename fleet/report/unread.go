@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // Unread lists the logs that only a dead node could read, such as its files.
@@ -44,7 +45,7 @@ type knownLogs struct {
 
 // listLocalLogs returns the logs that no other node would take over from this one.
 func (l *logReporter) listLocalLogs() Unread {
-	return l.localLogs.get(l.cfg.Now(), refreshLogsEvery/2, func() Unread {
+	return l.localLogs.Get(l.cfg.Now(), refreshLogsEvery/2, func() Unread {
 		u := Unread{Node: l.cfg.Self}
 		for _, s := range l.listSources() {
 			if !s.Since.IsZero() || !s.Open {
@@ -79,8 +80,8 @@ func (l *logReporter) pollPeerLogs(ctx context.Context) {
 	due := l.peerLogs.takeDue(l.cfg.Watched(), l.cfg.Now())
 	peers := slices.DeleteFunc(l.cfg.ListLivePeers(), func(p fleet.Peer) bool { return !slices.Contains(due, p.Name) })
 
-	polled := pollPeers(ctx, l.poller, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} })
-	l.peerLogs.store(polled.responses[1:])
+	polled := poll.Peers(ctx, l.poller, peers, poll.Request{Want: poll.WantLocalLogs}, func() Unread { return Unread{} })
+	l.peerLogs.store(polled.Responses[1:])
 }
 
 // takeDue returns the peers that are due for a request, and removes the entries of peers that
@@ -103,11 +104,11 @@ func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
 	return due
 }
 
-func (p *peerLogs) store(responses []nodeResponse[Unread]) {
+func (p *peerLogs) store(responses []poll.Response[Unread]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range responses {
-		p.known[s.node] = knownLogs{s.value, p.known[s.node].requested}
+		p.known[s.Node] = knownLogs{s.Value, p.known[s.Node].requested}
 	}
 }
 

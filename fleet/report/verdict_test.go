@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -55,7 +56,7 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 
 // problemsOf returns the problems that a node reports after its cache has expired.
 func (tc *testCluster) problemsOf(node string) []fleet.Problem {
-	time.Sleep(cacheTTL + time.Millisecond)
+	time.Sleep(poll.CacheTTL + time.Millisecond)
 	list := tc.nodes[node].Fleet(tc.t.Context()).Problems
 	for i := range list {
 		list[i].Since = list[i].Since.UTC()
@@ -121,7 +122,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		w.nodes["a"].scrape(11)
 		w.nodes["c"].scrape(11)
 		time.Sleep(2 * time.Second)
-		page, err := w.nodes["a"].Targets(t.Context(), Query{Health: status.Down})
+		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Health: status.Down})
 		if err != nil || page.Matched != 11 {
 			t.Fatalf("%d targets down, %v", page.Matched, err)
 		}
@@ -278,7 +279,7 @@ func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 		w.nodes["c"].stopped.Store(true)
 		defer w.run()()
 
-		time.Sleep(requestTimeout / 4)
+		time.Sleep(poll.Timeout / 4)
 		now := time.Now()
 		markDead := func(p *fleet.Peer) {
 			p.Down = true
@@ -411,7 +412,7 @@ func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {
 			n.setTargets(newAddresses(40)...)
 
 			for range 45 {
-				time.Sleep(cacheTTL)
+				time.Sleep(poll.CacheTTL)
 				if f := w.nodes["e"].Fleet(t.Context()); len(f.Problems) > 0 || len(f.Drift) > 0 {
 					t.Fatalf("after %s: %q with the drift %+v", name, f.Verdict, f.Drift)
 				}
@@ -443,7 +444,7 @@ func TestLeaveAfterAnOutageIsNoProblem(t *testing.T) {
 			scrape(20)
 		}
 		scrape(0)
-		time.Sleep(2 * cacheTTL)
+		time.Sleep(2 * poll.CacheTTL)
 
 		until := time.Now().Add(5 * time.Second)
 		w.changeMember("b", func(p *fleet.Peer) { p.Until = until }, func(m *owner.Member) { m.Until = until })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -36,16 +37,16 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 
 	q.Limit = 0
 	q.Propose = false
-	req := request{Want: wantVolume, Volume: q}
-	polled := pollAll(ctx, r.poller, req, func() volume.Report { return r.volume.measureVolume(q) })
+	req := poll.Request{Want: poll.WantVolume, Volume: q}
+	polled := poll.All(ctx, r.poller, req, func() volume.Report { return r.volume.measureVolume(q) })
 
-	for _, part := range polled.values() {
+	for _, part := range polled.Values() {
 		b.AddReport(part)
 	}
 	return Volume{
 		Report:    b.Build(),
-		Nodes:     len(polled.responses),
-		Silent:    fleet.NonNil(polled.silent),
+		Nodes:     len(polled.Responses),
+		Silent:    fleet.NonNil(polled.Silent),
 		Proposals: proposals,
 	}, nil
 }
@@ -85,7 +86,7 @@ func (m *volumeMeter) measureVolume(q volume.Query) volume.Report {
 		}
 	}
 
-	m.until = start.Add(min(throttleFactor*time.Since(start), 30*time.Second))
+	m.until = start.Add(min(poll.ThrottleFactor*time.Since(start), 30*time.Second))
 	return m.report
 }
 
@@ -98,9 +99,9 @@ const (
 // SampleSeries returns samples of the series that all nodes send.
 func (r *Reporter) SampleSeries(ctx context.Context) ([]volume.Sample, []fleet.Silent) {
 	limit := maxFleetSample / (1 + len(r.cfg.ListLivePeers()))
-	req := request{Want: wantSeries, Limit: limit}
-	polled := pollAll(ctx, r.poller, req, func() []volume.Sample { return r.volume.sampleSeries(limit) })
-	return slices.Concat(polled.values()...), polled.silent
+	req := poll.Request{Want: poll.WantSeries, Limit: limit}
+	polled := poll.All(ctx, r.poller, req, func() []volume.Sample { return r.volume.sampleSeries(limit) })
+	return slices.Concat(polled.Values()...), polled.Silent
 }
 
 // sampleSeries returns samples of the series that this node sends.

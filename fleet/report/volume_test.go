@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
@@ -30,9 +31,9 @@ func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 
 		a := w.nodes["a"]
 		a.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
-			var req request
+			var req poll.Request
 			_ = json.Unmarshal(body, &req)
-			if peer == "failing" && req.Want != wantVolume {
+			if peer == "failing" && req.Want != poll.WantVolume {
 				body = []byte(`{"want": "unknown"}`)
 			}
 			return a.send(ctx, peer, body)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 const (
@@ -26,17 +27,17 @@ func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, er
 	}
 
 	q.Limit = max(maxExamined/(len(r.cfg.ListLivePeers())+1), 1)
-	req := request{Want: wantWhy, Why: q, timeout: whyTimeout}
-	polled := pollAll(ctx, r.poller, req, func() explain.Report { return r.followHere(ctx, q) })
+	req := poll.Request{Want: poll.WantWhy, Why: q, Timeout: whyTimeout}
+	polled := poll.All(ctx, r.poller, req, func() explain.Report { return r.followHere(ctx, q) })
 
-	all := explain.Merge(polled.values())
+	all := explain.Merge(polled.Values())
 	for i, t := range all.Trails {
 		if t.Awaited != "" {
 			all.Trails[i] = addAwaitedError(t, r.Fleet(ctx).Nodes)
 		}
 	}
 
-	for _, s := range polled.silent {
+	for _, s := range polled.Silent {
 		all.Notes = append(all.Notes, fmt.Sprintf("The targets and logs of node %s are not examined: %s.", s.Name, s.Reason))
 	}
 	return all, nil

@@ -8,109 +8,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
-	"github.com/divvy-collector/divvy/fleet/explain"
-	"github.com/divvy-collector/divvy/fleet/tap"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/telemetry/volume"
-)
-
-// A request is a message from one node to another. Requests and responses are JSON. A node ignores
-// unknown fields, so that versions can be mixed.
-//
-//	request                         response
-//	{"want":"node"}                 Node
-//	{"want":"part","query":…}       pagePart
-//	{"want":"served"}               servedTargets
-//	{"want":"list","component":…}   []status.Target
-//	{"want":"past","component":…}   targetHistory
-//	{"want":"events"}               []Event
-//	{"want":"brief"}                brief
-//	{"want":"book","component":…}   coverage.OwnerTable
-//	{"want":"marks","component":…}  []coverage.Mark
-//	{"want":"history"}              []History
-//	{"want":"outages"}              []Outage
-//	{"want":"recovered",…}          {}
-//	{"want":"logs","logs":…}        LogPage
-//	{"want":"trial","component":…}  status.Scrape
-//	{"want":"pair","partner":…}     brief
-//	{"want":"dropped","dropped":…}  Dropped
-//	{"want":"balance","balance":…}  []accounting.Balance
-//	the same with "bySignal":true   nodeSignals
-//	{"want":"volume","volume":…}    volume.Report
-//	{"want":"families","volume":…}  []volume.FamilyCount
-//	{"want":"groups","volume":…}    [][]volume.GroupCount
-//	{"want":"survey","survey":…}    volume.Survey
-//	{"want":"shapes"}               []volume.Sample
-//	{"want":"tap","tap":…}          []tap.Item
-//	{"want":"series","limit":…}     []volume.Sample
-//	{"want":"config"}               configdiff.Block
-//	{"want":"local-logs"}           Unread
-//	{"want":"fingerprints",…}       []duplicates.Set
-//	{"want":"why","why":…}          explain.Report
-type request struct {
-	Want      string    `json:"want"`
-	Component string    `json:"component,omitempty"`
-	Key       owner.Key `json:"key,string,omitempty"`
-	Keys      []byte    `json:"keys,omitempty"` // 8 bytes each, ascending
-	Query     *Query    `json:"query,omitempty"`
-	Logs      *LogQuery `json:"logs,omitempty"`
-	Handover  bool      `json:"handover,omitempty"` // with outages: see listHandover
-
-	Partner string        `json:"partner,omitempty"` // with pair and table: see pairs.go
-	Dropped *DroppedQuery `json:"dropped,omitempty"`
-
-	Balance accounting.Query   `json:"balance,omitzero"`
-	Volume  volume.Query       `json:"volume,omitzero"`
-	Tap     tap.Request        `json:"tap,omitzero"`
-	Why     explain.Query      `json:"why,omitzero"`
-	Limit   int                `json:"limit,omitempty"`
-	Survey  volume.SurveyQuery `json:"survey,omitzero"`
-
-	Candidates []volume.Candidate `json:"candidates,omitempty"` // with groups
-	Recoveries []recovery         `json:"recoveries,omitempty"` // with recovered
-
-	BySignal bool `json:"bySignal,omitempty"` // with balance
-
-	timeout time.Duration // of a poll; 0: requestTimeout
-}
-
-// Values of request.Want.
-const (
-	wantNode       = "node"
-	wantServed     = "served"
-	wantPart       = "part"
-	wantList       = "list"
-	wantPast       = "past"
-	wantEvents     = "events"
-	wantBrief      = "brief"
-	wantOwnerTable = "book"
-	wantMarks      = "marks"
-
-	wantHistory = "history"
-	wantOutages = "outages"
-	wantLogs    = "logs"
-	wantTrial   = "trial"
-	wantPair    = "pair"
-	wantDropped = "dropped"
-	wantBalance = "balance"
-	wantVolume  = "volume"
-	wantTap     = "tap"
-	wantSeries  = "series"
-	wantConfig  = "config"
-	wantWhy     = "why"
-
-	wantLocalLogs = "local-logs"
-	wantRecovered = "recovered"
-	wantFamilies  = "families"
-	wantGroups    = "groups"
-	wantShapes    = "shapes"
-	wantSurvey    = "survey"
-
-	wantFingerprints = "fingerprints"
 )
 
 // servedTargets lists the targets that a node owns or has scraped recently, with the digests of all
@@ -187,12 +89,12 @@ func (l *localTargets) listServed() servedTargets {
 
 // Answer handles a peer's request and returns the encoded response. See Config.Ask.
 func (r *Reporter) Answer(ctx context.Context, peer string, body []byte) ([]byte, error) {
-	var req request
+	var req poll.Request
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
 	}
 
-	if req.Want == wantOutages && !req.Handover {
+	if req.Want == poll.WantOutages && !req.Handover {
 		r.outageExchange.readers.add(peer, r.cfg.Now())
 	}
 
@@ -204,69 +106,69 @@ func (r *Reporter) Answer(ctx context.Context, peer string, body []byte) ([]byte
 }
 
 // handleRequest returns the response to req.
-func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) {
+func (r *Reporter) handleRequest(ctx context.Context, req poll.Request) (any, error) {
 	switch req.Want {
-	case wantNode:
+	case poll.WantNode:
 		return r.Node(), nil
-	case wantServed:
+	case poll.WantServed:
 		return r.local.listServed(), nil
-	case wantPart:
+	case poll.WantPart:
 		if req.Query == nil {
 			return nil, errors.New("a part needs a query")
 		}
-		m, err := req.Query.compile()
+		m, err := compileQuery(*req.Query)
 		if err != nil {
 			return nil, err
 		}
 		return r.pager.loadPagePart(m), nil
-	case wantList:
+	case poll.WantList:
 		return r.local.listTargets(req.Component), nil
-	case wantPast:
+	case poll.WantPast:
 		return r.readTargetHistory(req), nil
-	case wantEvents:
+	case poll.WantEvents:
 		return r.listLocalEvents(), nil
-	case wantHistory:
+	case poll.WantHistory:
 		return r.listLocalHistories(), nil
-	case wantOutages:
+	case poll.WantOutages:
 		if req.Handover {
 			return r.outageExchange.listHandover(), nil
 		}
 		r.local.loadSummary() // updates the outages
 		return r.outages.listOwned(), nil
-	case wantRecovered:
+	case poll.WantRecovered:
 		r.outages.endOutages(req.Recoveries)
 		return struct{}{}, nil
-	case wantLogs:
+	case poll.WantLogs:
 		if req.Logs == nil {
 			return nil, errors.New("a list of logs needs a query")
 		}
 		return r.logs.buildLocalPage(*req.Logs), nil
-	case wantTrial:
+	case poll.WantTrial:
 		return r.trials.tryHere(ctx, req), nil
-	case wantWhy:
+	case poll.WantWhy:
 		return r.followHere(ctx, req.Why), nil
-	case wantBrief:
+	case poll.WantBrief:
 		return r.briefs.buildBrief(), nil
-	case wantOwnerTable:
+	case poll.WantOwnerTable:
 		return r.local.buildLatestOwnerTable(req.Component, req.Partner), nil
-	case wantPair:
+	case poll.WantPair:
 		return r.local.describePair(req.Partner), nil
-	case wantDropped:
-		return r.findDropped(*cmp.Or(req.Dropped, &DroppedQuery{})), nil
-	case wantBalance:
+	case poll.WantDropped:
+		return r.findDropped(*cmp.Or(req.Dropped, &fleet.DroppedQuery{})), nil
+	case poll.WantBalance:
 		if req.BySignal {
 			return r.sumLocalSignals(req.Balance), nil
 		}
 		return r.listBalances(req.Balance), nil
-	case wantTap:
+	case poll.WantTap:
 		return r.pollTapHere(req.Tap)
-	case wantFingerprints:
+	case poll.WantFingerprints:
 		return r.duplicates.sampleSets(req.Limit), nil
-	case wantConfig:
+	case poll.WantConfig:
 		return r.configDiffs.readConfigText(), nil
-	case wantLocalLogs:
+	case poll.WantLocalLogs:
 		return r.logs.listLocalLogs(), nil
-	case wantMarks:
+	case poll.WantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {
 			return nil, err
@@ -277,19 +179,19 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 }
 
 // handleVolumeRequest is handleRequest for the requests about the data that this node sends.
-func (r *Reporter) handleVolumeRequest(req request) (any, error) {
+func (r *Reporter) handleVolumeRequest(req poll.Request) (any, error) {
 	switch req.Want {
-	case wantVolume:
+	case poll.WantVolume:
 		return r.volume.measureVolume(req.Volume), nil
-	case wantFamilies:
+	case poll.WantFamilies:
 		return r.volume.countFamilies(req.Volume), nil
-	case wantGroups:
+	case poll.WantGroups:
 		return r.volume.countGroups(req.Volume, req.Candidates), nil
-	case wantSurvey:
+	case poll.WantSurvey:
 		return r.volume.surveySeries(req.Survey), nil
-	case wantShapes:
+	case poll.WantShapes:
 		return r.volume.sampleShapes(), nil
-	case wantSeries:
+	case poll.WantSeries:
 		return r.volume.sampleSeries(req.Limit), nil
 	}
 	return nil, fmt.Errorf("%q is not known to this version", req.Want)

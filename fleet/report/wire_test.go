@@ -10,14 +10,16 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Any request produces valid JSON or an error.
 func FuzzQuery(f *testing.F) {
-	for _, want := range []string{wantNode, wantServed, wantList, wantPast, wantEvents, wantBrief, wantOwnerTable, wantMarks, wantHistory, "x"} {
-		text, err := json.Marshal(request{Want: want, Component: component, Key: 1, Keys: []byte("12345678")})
+	for _, want := range []string{poll.WantNode, poll.WantServed, poll.WantList, poll.WantPast, poll.WantEvents, poll.WantBrief, poll.WantOwnerTable, poll.WantMarks, poll.WantHistory, "x"} {
+		text, err := json.Marshal(poll.Request{Want: want, Component: component, Key: 1, Keys: []byte("12345678")})
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -87,7 +89,7 @@ func TestAnyNodeReportsTargetDetails(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
 		w.setTargets(func(string) []string { return newAddresses(20) })
 		w.nodes["c"].setTargets()
-		page, err := w.nodes["a"].Targets(t.Context(), Query{})
+		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
 		if err != nil {
 			t.Fatal(err)
 		}

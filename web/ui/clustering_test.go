@@ -32,13 +32,13 @@ type storedFleet struct {
 	Hours  []report.History `json:"histories"`
 	Lines  report.LogPage   `json:"logs"`
 
-	lastQuery *report.Query
+	lastQuery *fleet.TargetQuery
 }
 
 func (s *storedFleet) Fleet(context.Context) fleet.Status       { return s.Status }
 func (s *storedFleet) Problems(context.Context) []fleet.Problem { return s.Status.Problems }
 
-func (s *storedFleet) Targets(_ context.Context, q report.Query) (report.Page, error) {
+func (s *storedFleet) Targets(_ context.Context, q fleet.TargetQuery) (report.Page, error) {
 	s.lastQuery = &q
 	return s.Found, nil
 }
@@ -56,7 +56,7 @@ func (s *storedFleet) Histories(context.Context, string) ([]report.History, erro
 	return s.Hours, nil
 }
 
-func (s *storedFleet) Logs(context.Context, report.LogQuery) (report.LogPage, error) {
+func (s *storedFleet) Logs(context.Context, fleet.LogQuery) (report.LogPage, error) {
 	return s.Lines, nil
 }
 

@@ -57,8 +57,8 @@ func (u *UI) logsModel(r *http.Request) (any, error) {
 }
 
 // logQuery converts the URL parameters to a query.
-func logQuery(l pageURL) report.LogQuery {
-	q := report.LogQuery{
+func logQuery(l pageURL) fleet.LogQuery {
+	q := fleet.LogQuery{
 		Text:      l.Get("q"),
 		Component: l.Get("component"),
 		Node:      l.Get("node"),
@@ -66,7 +66,7 @@ func logQuery(l pageURL) report.LogQuery {
 		Offset:    l.Offset(),
 		Limit:     sourceRows,
 	}
-	if q == (report.LogQuery{Limit: sourceRows}) && l.Get("all") == "" {
+	if q == (fleet.LogQuery{Limit: sourceRows}) && l.Get("all") == "" {
 		q.Limit = initialSourceRows
 	}
 	return q

@@ -7,21 +7,22 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestMoreSourcesAreListedOnRequest(t *testing.T) {
-	f := func(url string, want report.LogQuery) {
+	f := func(url string, want fleet.LogQuery) {
 		t.Helper()
 		if got := logQuery(newPageURL(httptest.NewRequest("GET", url, nil))); got != want {
 			t.Errorf("%s: %+v; want %+v", url, got, want)
 		}
 	}
-	f("/logs", report.LogQuery{Limit: initialSourceRows})
-	f("/logs?all=yes", report.LogQuery{Limit: sourceRows})
-	f("/logs?offset=12", report.LogQuery{Offset: 12, Limit: sourceRows})
-	f("/logs?q=a&node=n&component=c&state=behind", report.LogQuery{Text: "a", Node: "n", Component: "c", State: "behind", Limit: sourceRows})
+	f("/logs", fleet.LogQuery{Limit: initialSourceRows})
+	f("/logs?all=yes", fleet.LogQuery{Limit: sourceRows})
+	f("/logs?offset=12", fleet.LogQuery{Offset: 12, Limit: sourceRows})
+	f("/logs?q=a&node=n&component=c&state=behind", fleet.LogQuery{Text: "a", Node: "n", Component: "c", State: "behind", Limit: sourceRows})
 }
 
 // The end of a long path distinguishes it from others.

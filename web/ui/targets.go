@@ -76,8 +76,8 @@ var errNoFleet = pageErrorf(http.StatusNotFound, "This node has no fleet reports
 
 // targetsQuery converts the URL parameters to a query. The search text is used as a selector if it
 // looks like one, and otherwise as a substring of URLs and labels.
-func targetsQuery(l pageURL) report.Query {
-	q := report.Query{
+func targetsQuery(l pageURL) fleet.TargetQuery {
+	q := fleet.TargetQuery{
 		Component: l.Get("component"),
 		Owner:     l.Get("owner"),
 		Health:    l.Get("health"),

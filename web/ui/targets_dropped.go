@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/selector"
@@ -64,7 +64,7 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 	isPartial := slices.ContainsFunc(traces, func(t status.Relabelling) bool { return t.Before.Has(owner.PodHostLabel) })
 
 	if peers, ok := u.cfg.Fleet.(dropFinder); ok && strings.TrimSpace(l.Get("q")) != "" {
-		found := peers.FindDroppedByPeers(r.Context(), report.DroppedQuery{Text: l.Get("q"), Limit: droppedRows})
+		found := peers.FindDroppedByPeers(r.Context(), fleet.DroppedQuery{Text: l.Get("q"), Limit: droppedRows})
 		ofPeers := slices.DeleteFunc(found.Targets, func(t status.Relabelling) bool { return t.Component != id })
 		traces = slices.DeleteFunc(traces, func(t status.Relabelling) bool { return peers.IsReportedByPeer(t.Before) })
 		traces = append(traces, ofPeers...)

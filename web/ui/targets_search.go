@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -64,7 +65,7 @@ func (u *UI) searchDropped(ctx context.Context, text string) droppedMatches {
 
 // A dropFinder is a Fleet in which other nodes may drop targets that this one does not list.
 type dropFinder interface {
-	FindDroppedByPeers(ctx context.Context, q report.DroppedQuery) report.Dropped
+	FindDroppedByPeers(ctx context.Context, q fleet.DroppedQuery) report.Dropped
 	IsReportedByPeer(before telemetry.Labels) bool
 }
 
@@ -78,7 +79,7 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 
 	peers, hasPeers := u.cfg.Fleet.(dropFinder)
 	if hasPeers {
-		found = peers.FindDroppedByPeers(ctx, report.DroppedQuery{Text: text, Limit: limit})
+		found = peers.FindDroppedByPeers(ctx, fleet.DroppedQuery{Text: text, Limit: limit})
 	}
 
 	count := 0

@@ -12,12 +12,13 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestURLParametersBecomeTargetQuery(t *testing.T) {
-	f := func(query string, want report.Query) {
+	f := func(query string, want fleet.TargetQuery) {
 		t.Helper()
 		want.Limit = targetRows
 		want.ByJob = true
@@ -29,16 +30,16 @@ func TestURLParametersBecomeTargetQuery(t *testing.T) {
 			t.Errorf("%s: %s", query, diff)
 		}
 	}
-	f("", report.Query{Sort: "health"})
-	f("?sort=url&q=job%3Dapi", report.Query{Sort: "url", Matchers: "job=api"})
-	f("?q=+node+", report.Query{Sort: "health", Text: "node"})
-	f("?q="+url.QueryEscape(`{job="a"}`), report.Query{Sort: "health", Matchers: `{job="a"}`})
-	f("?l="+url.QueryEscape(`{job="a"}`)+"&q=b", report.Query{Sort: "health", Matchers: `{job="a"}`, Text: "b"})
-	f("?component=c&owner=n1&health=down&sort=-samples&offset=100", report.Query{
+	f("", fleet.TargetQuery{Sort: "health"})
+	f("?sort=url&q=job%3Dapi", fleet.TargetQuery{Sort: "url", Matchers: "job=api"})
+	f("?q=+node+", fleet.TargetQuery{Sort: "health", Text: "node"})
+	f("?q="+url.QueryEscape(`{job="a"}`), fleet.TargetQuery{Sort: "health", Matchers: `{job="a"}`})
+	f("?l="+url.QueryEscape(`{job="a"}`)+"&q=b", fleet.TargetQuery{Sort: "health", Matchers: `{job="a"}`, Text: "b"})
+	f("?component=c&owner=n1&health=down&sort=-samples&offset=100", fleet.TargetQuery{
 		Component: "c", Owner: "n1", Health: "down", Sort: "-samples", Offset: 100,
 	})
-	f("?offset=-3", report.Query{Sort: "health"})
-	f("?offset=x", report.Query{Sort: "health"})
+	f("?offset=-3", fleet.TargetQuery{Sort: "health"})
+	f("?offset=x", fleet.TargetQuery{Sort: "health"})
 }
 
 // A search also finds dropped targets, and names the rule that dropped them.

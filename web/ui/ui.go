@@ -46,11 +46,11 @@ type Config struct {
 type Fleet interface {
 	Fleet(ctx context.Context) fleet.Status
 	Problems(ctx context.Context) []fleet.Problem
-	Targets(ctx context.Context, q report.Query) (report.Page, error)
+	Targets(ctx context.Context, q fleet.TargetQuery) (report.Page, error)
 	Detail(ctx context.Context, component string, key owner.Key) (report.Detail, error)
 	Events(ctx context.Context) []fleet.Event
 	Histories(ctx context.Context, node string) ([]report.History, error)
-	Logs(ctx context.Context, q report.LogQuery) (report.LogPage, error)
+	Logs(ctx context.Context, q fleet.LogQuery) (report.LogPage, error)
 }
 
 // A Trier is a Fleet that fetches a target from several nodes on request.

@@ -10,13 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // newLogs returns divvy fleet logs.
 func newLogs(s *session) *cobra.Command {
-	q := report.LogQuery{Limit: 50}
+	q := fleet.LogQuery{Limit: 50}
 	cmd := &cobra.Command{
 		Use:   "logs",
 		Short: "List logs, the nodes that read them, and their lag",
@@ -52,7 +53,7 @@ func newLogs(s *session) *cobra.Command {
 }
 
 // logParams encodes q as URL parameters.
-func logParams(q report.LogQuery) url.Values {
+func logParams(q fleet.LogQuery) url.Values {
 	return encodeParams(q.Limit, map[string]string{
 		"q":         q.Text,
 		"component": q.Component,

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -19,7 +20,7 @@ import (
 
 // newOwner returns divvy fleet owner.
 func newOwner(s *session) *cobra.Command {
-	q := report.Query{Limit: 50}
+	q := fleet.TargetQuery{Limit: 50}
 	cmd := &cobra.Command{
 		Use:   "owner URL|LABELS|INSTANCE",
 		Short: "Show which node scrapes a target, since when, and why",
@@ -53,7 +54,7 @@ func newOwner(s *session) *cobra.Command {
 var urlScheme = regexp.MustCompile(`^\s*\w+://`)
 
 // parseTargetArg sets the URL or the matchers of q from a URL, a selector or an instance.
-func parseTargetArg(q *report.Query, text string) error {
+func parseTargetArg(q *fleet.TargetQuery, text string) error {
 	switch {
 	case strings.TrimSpace(text) == "":
 		return errors.New("the target is empty; give its URL, labels or instance")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -19,7 +20,7 @@ func TestSelectorWithAURLIsNotAURL(t *testing.T) {
 		`http://a/metrics?a=b`:      false,
 		`http://a/?match={job="a"}`: false,
 	} {
-		var q report.Query
+		var q fleet.TargetQuery
 		err := parseTargetArg(&q, text)
 		if err != nil || (q.Matchers == text) != isSelector || (q.URL == text) == isSelector {
 			t.Errorf("%s: got matchers %q, URL %q, error %v", text, q.Matchers, q.URL, err)

@@ -166,7 +166,7 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 // fetchTargets returns the clustered targets of the running fleet. Other targets never move.
 func (sc *simulateCommand) fetchTargets(ctx context.Context) ([]simulate.Target, error) {
 	var page report.Page
-	if _, err := sc.client.getJSON(ctx, apiRequest{path: "targets", params: targetParams(report.Query{})}, &page); err != nil {
+	if _, err := sc.client.getJSON(ctx, apiRequest{path: "targets", params: targetParams(fleet.TargetQuery{})}, &page); err != nil {
 		return nil, fmt.Errorf("%w; or give --targets", err)
 	}
 

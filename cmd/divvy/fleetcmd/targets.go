@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -24,7 +25,7 @@ var (
 
 // newTargets returns divvy fleet targets.
 func newTargets(s *session) *cobra.Command {
-	q := report.Query{Limit: 50}
+	q := fleet.TargetQuery{Limit: 50}
 	cmd := &cobra.Command{
 		Use:   "targets",
 		Short: "List targets and the nodes that scrape them",
@@ -60,7 +61,7 @@ func newTargets(s *session) *cobra.Command {
 }
 
 // checkQuery rejects the queries that the node would reject, with errors that name the flags.
-func checkQuery(q report.Query) error {
+func checkQuery(q fleet.TargetQuery) error {
 	switch {
 	case q.Health != "" && !slices.Contains(healthStates, q.Health):
 		return exitFailed(fmt.Errorf("--health %q is none of %s", q.Health, strings.Join(healthStates, ", ")))
@@ -73,7 +74,7 @@ func checkQuery(q report.Query) error {
 }
 
 // targetParams encodes q as URL parameters.
-func targetParams(q report.Query) url.Values {
+func targetParams(q fleet.TargetQuery) url.Values {
 	return encodeParams(q.Limit, map[string]string{
 		"q":         q.Text,
 		"l":         q.Matchers,

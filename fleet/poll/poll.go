@@ -1,4 +1,4 @@
-package report
+package poll
 
 import (
 	"cmp"
@@ -13,45 +13,67 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 )
 
+// Timeout limits the wait for a peer, so that a frozen node does not block the report on
+// the others.
+const Timeout = 2 * time.Second
+
 // maxConcurrentRequests limits the requests of one poll that are in flight.
 const maxConcurrentRequests = 64
 
-// A poller selects peers and sends requests to them. The functions pollAll, pollPeers and
-// sendRequest take it as an argument, because they have type parameters.
-type poller struct {
-	cfg *Config
+// Config holds the connections of a Poller.
+type Config struct {
+	fleet.Env
+
+	// Ask sends an encoded request to a peer, and returns its response.
+	Ask func(ctx context.Context, node string, body []byte) ([]byte, error)
+
+	// Watched returns the names of the peers that this node polls at rest in a cluster of more than
+	// 16 nodes. These links must connect all nodes. If it is nil, the node polls all peers.
+	Watched func() []string
 }
 
-// A pollResult holds the responses of all polled nodes to one request.
-type pollResult[T any] struct {
-	responses []nodeResponse[T] // the first is this node's
-	silent    []fleet.Silent
+// A Poller selects peers, and carries the requests of All, Peers and Send. It is safe for concurrent
+// use.
+type Poller struct {
+	cfg Config
 }
 
-// A nodeResponse is the response of one node.
-type nodeResponse[T any] struct {
-	node  string
-	value T
+// New returns a Poller.
+func New(cfg Config) *Poller {
+	cfg.Env = cfg.WithDefaults()
+	return &Poller{cfg: cfg}
 }
 
-// values returns the responses without the node names.
-func (r pollResult[T]) values() []T {
-	list := make([]T, len(r.responses))
-	for i, s := range r.responses {
-		list[i] = s.value
+// A Result holds the responses of all polled nodes to one request.
+type Result[T any] struct {
+	Responses []Response[T] // the first is this node's
+	Silent    []fleet.Silent
+}
+
+// A Response is the response of one node.
+type Response[T any] struct {
+	Node  string
+	Value T
+}
+
+// Values returns the responses without the node names.
+func (r Result[T]) Values() []T {
+	list := make([]T, len(r.Responses))
+	for i, s := range r.Responses {
+		list[i] = s.Value
 	}
 	return list
 }
 
-// pollAll sends req to all live peers, and returns when each has responded or timed out. self
+// All sends req to all live peers, and returns when each has responded or timed out. self
 // produces this node's own response.
-func pollAll[T any](ctx context.Context, p *poller, req request, self func() T) pollResult[T] {
-	return pollPeers(ctx, p, p.cfg.ListLivePeers(), req, self)
+func All[T any](ctx context.Context, p *Poller, req Request, self func() T) Result[T] {
+	return Peers(ctx, p, p.cfg.ListLivePeers(), req, self)
 }
 
-// pollPeers is like pollAll, but polls only the given peers.
-func pollPeers[T any](ctx context.Context, p *poller, peers []fleet.Peer, req request, self func() T) pollResult[T] {
-	timeout := cmp.Or(req.timeout, requestTimeout)
+// Peers is like All, but polls only the given peers.
+func Peers[T any](ctx context.Context, p *Poller, peers []fleet.Peer, req Request, self func() T) Result[T] {
+	timeout := cmp.Or(req.Timeout, Timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
@@ -63,12 +85,12 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []fleet.Peer, req re
 		wg.Go(func() {
 			semaphore <- struct{}{}
 			defer func() { <-semaphore }()
-			values[i], errs[i] = sendRequest[T](ctx, p, peer, req)
+			values[i], errs[i] = Send[T](ctx, p, peer, req)
 		})
 	}
 
 	// This node computes its own response while the requests are in flight.
-	result := pollResult[T]{responses: []nodeResponse[T]{{p.cfg.Self, self()}}}
+	result := Result[T]{Responses: []Response[T]{{p.cfg.Self, self()}}}
 	wg.Wait()
 
 	listPeers := sync.OnceValue(p.cfg.ListPeers)
@@ -77,7 +99,7 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []fleet.Peer, req re
 			continue
 		}
 		if err := errs[i]; err != nil {
-			result.silent = append(result.silent, fleet.Silent{
+			result.Silent = append(result.Silent, fleet.Silent{
 				Name:      peer.Name,
 				Addr:      peer.Addr,
 				State:     peer.State,
@@ -87,7 +109,7 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []fleet.Peer, req re
 			})
 			continue
 		}
-		result.responses = append(result.responses, nodeResponse[T]{peer.Name, values[i]})
+		result.Responses = append(result.Responses, Response[T]{peer.Name, values[i]})
 	}
 	return result
 }
@@ -104,8 +126,8 @@ func hasLeft(polled fleet.Peer, peers []fleet.Peer, now time.Time) bool {
 	return peers[i].Gone || hasStoppedServing
 }
 
-// listWatched returns the peers to poll at rest. In a small cluster, these are all peers.
-func (p *poller) listWatched() (peers []fleet.Peer, isLarge bool) {
+// ListWatched returns the peers to poll at rest. In a small cluster, these are all peers.
+func (p *Poller) ListWatched() (peers []fleet.Peer, isLarge bool) {
 	peers = p.cfg.ListLivePeers()
 	reporting := 0
 	for i := range peers {
@@ -121,9 +143,9 @@ func (p *poller) listWatched() (peers []fleet.Peer, isLarge bool) {
 	return slices.DeleteFunc(peers, func(peer fleet.Peer) bool { return !slices.Contains(names, peer.Name) }), true
 }
 
-// newSilent describes a node whose request failed with err.
-func (p *poller) newSilent(node string, err error) fleet.Silent {
-	s := fleet.Silent{Name: node, Reason: describeRequestError(err, requestTimeout)}
+// NewSilent describes a node whose request failed with err.
+func (p *Poller) NewSilent(node string, err error) fleet.Silent {
+	s := fleet.Silent{Name: node, Reason: describeRequestError(err, Timeout)}
 	for _, peer := range p.cfg.ListLivePeers() {
 		if peer.Name == node {
 			s.Addr = peer.Addr
@@ -134,15 +156,15 @@ func (p *poller) newSilent(node string, err error) fleet.Silent {
 	return s
 }
 
-// detachContext returns the context for a shared computation. Other callers still wait for the
+// DetachContext returns the context for a shared computation. Other callers still wait for the
 // result after the first one has cancelled.
-func detachContext(ctx context.Context) context.Context { return context.WithoutCancel(ctx) }
+func DetachContext(ctx context.Context) context.Context { return context.WithoutCancel(ctx) }
 
 // errForeign is the error for a peer that does not run divvy.
 var errForeign = errors.New("it is a node of Grafana Alloy, which does not report")
 
-// sendRequest sends req to one peer and decodes the response.
-func sendRequest[T any](ctx context.Context, p *poller, peer fleet.Peer, req request) (response T, err error) {
+// Send sends req to one peer and decodes the response.
+func Send[T any](ctx context.Context, p *Poller, peer fleet.Peer, req Request) (response T, err error) {
 	if peer.Foreign {
 		return response, errForeign
 	}
@@ -171,4 +193,10 @@ func describeRequestError(err error, timeout time.Duration) string {
 		return fmt.Sprintf("no answer within %s", timeout)
 	}
 	return err.Error()
+}
+
+// UntilNext returns the time until the next multiple of every. Aligned polls from different nodes
+// share one cached inventory.
+func UntilNext(now time.Time, every time.Duration) time.Duration {
+	return every - time.Duration(now.UnixNano()%int64(every))
 }
