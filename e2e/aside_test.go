@@ -14,7 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
 
@@ -64,12 +64,12 @@ func blockTargetsOfOneNode(t *testing.T, old release) {
 // checkTrials tries a target of node c that is down. Only c must fail.
 func (c *cluster) checkTrials() {
 	c.t.Helper()
-	var page report.Page
+	var page targets.Page
 	c.waitUntil(3*slotInterval, "a target of c is down", func() bool {
 		_, body := c.node("c").get("/api/v0/fleet/targets?health=down&owner=c")
 		return json.Unmarshal([]byte(body), &page) == nil && len(page.Targets) > 0
 	})
-	var trials []report.Trial
+	var trials []targets.Trial
 	_, body := c.node("a").get(fmt.Sprintf("/api/v0/fleet/try?component=prometheus.scrape.fleet&key=%d", page.Targets[0].Key))
 	check(c.t, json.Unmarshal([]byte(body), &trials))
 	if len(trials) != 3 || trials[0].Node != "c" || trials[0].Err == "" || trials[2].Node != "a" || trials[2].Err != "" || trials[2].Bytes == 0 {

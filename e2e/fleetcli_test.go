@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/simulate"
+	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 // runFleet runs divvy fleet against d and returns its output and exit code.
@@ -57,7 +57,7 @@ func (d *divvy) decodeFleetOutput(v any, args ...string) {
 // fetchShares returns how many targets each node owns, according to d.
 func (d *divvy) fetchShares() map[string]int {
 	d.fx.t.Helper()
-	var page report.Page
+	var page targets.Page
 	d.decodeFleetOutput(&page, "targets", "--limit", "0")
 	shares := map[string]int{}
 	for _, p := range page.Targets {

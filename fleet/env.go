@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"net"
 	"slices"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
 // An Env is what all packages below fleet know about this node. Its functions return data from memory
@@ -66,3 +68,13 @@ type Peer struct {
 
 // MaxSmallPeers is the number of peers of a node in the largest small cluster.
 const MaxSmallPeers = 15
+
+// FindHost returns a name that is equal for the nodes at addresses of one host.
+func FindHost(addr string) string {
+	if duplicates.IsLoopback("//" + addr) {
+		return "localhost"
+	}
+
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}

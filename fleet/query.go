@@ -1,6 +1,13 @@
 package fleet
 
-import "github.com/divvy-collector/divvy/cluster/owner"
+import (
+	"cmp"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/divvy-collector/divvy/cluster/owner"
+)
 
 // A DroppedQuery searches the targets that rules drop.
 type DroppedQuery struct {
@@ -33,4 +40,35 @@ type TargetQuery struct {
 	Offset, Limit int       // Limit 0: 50
 
 	ByJob bool `json:",omitempty"` // count the targets of each job, and sort equal ones by job
+}
+
+// CompareBool puts false first.
+func CompareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// defaultLimit is the page length for a query without a limit.
+const defaultLimit = 50
+
+// NormalizeRange applies the default of limit, and caps both numbers so that their sum is an int.
+func NormalizeRange(offset, limit int) (int, int, error) {
+	if offset < 0 || limit < 0 {
+		return 0, 0, errors.New("offset and limit must not be negative")
+	}
+	const most = math.MaxInt / 4
+	return min(offset, most), min(cmp.Or(limit, defaultLimit), most), nil
+}
+
+// ContainsFold reports whether text contains substr, ignoring case. substr must be lower case.
+func ContainsFold(text, substr string) bool {
+	if len(text) < len(substr) {
+		return false
+	}
+	return strings.Contains(strings.ToLower(text), substr)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/web/ui"
 )
@@ -39,7 +40,7 @@ type Fleet interface {
 
 // A dropFinder is a Fleet that finds the targets that rules drop.
 type dropFinder interface {
-	FindDropped(context.Context, fleet.TargetQuery) report.Dropped
+	FindDropped(context.Context, fleet.TargetQuery) targets.Dropped
 }
 
 // A shapeSampler is a Fleet that lists the shapes of the series of all nodes.
@@ -137,7 +138,7 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 func jsonHandler(query func(r *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := query(r)
-		var missing *report.UnknownTarget
+		var missing *targets.UnknownTarget
 		switch {
 		case err == nil:
 			w.Header().Set("Cache-Control", "no-store")

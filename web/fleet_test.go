@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -48,7 +49,7 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	var started sync.WaitGroup
 	cfg := testServer(t, &started).cfg
 	cfg.PathPrefix = "/ui/"
-	cfg.Fleet = report.New(report.Config{Self: "me", View: cell.New(owner.Alone("me")), Targets: func() []status.Target {
+	cfg.Fleet = report.New(report.Config{Self: "me", View: cell.New(owner.Alone("me")), Targets: targets.Config{List: func() []status.Target {
 		return []status.Target{
 			{Component: "x", Key: 7, Job: "j", Labels: labels.FromStrings("job", "j"), URL: "http://h:1/metrics", Interval: time.Minute, Clustered: true, Health: status.Unknown},
 			{Component: "x", Key: 8, Job: "j", Labels: labels.FromStrings("job", "j"), URL: "http://u:secret@h:2/metrics", Interval: time.Minute, Clustered: true, Health: status.Unknown},
@@ -59,7 +60,7 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 			return nil
 		}
 		return []status.Relabelling{{Before: before}}
-	}})
+	}}})
 	s := New(cfg)
 	f := func(path string, code int, want string) {
 		t.Helper()

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
@@ -34,9 +35,9 @@ func FuzzAPIRequest(f *testing.F) {
 	}
 	started.Wait()
 	cfg.Log = log.NewLogger()
-	cfg.Fleet = report.New(report.Config{Self: "me", View: cfg.View, Targets: func() []status.Target {
+	cfg.Fleet = report.New(report.Config{Self: "me", View: cfg.View, Targets: targets.Config{List: func() []status.Target {
 		return []status.Target{{Component: "x", Key: 7, Job: "j", Labels: labels.FromStrings("job", "j"), URL: "http://h:1/metrics", Interval: time.Minute}}
-	}})
+	}}})
 	s := New(cfg)
 	f.Fuzz(func(t *testing.T, path, query string) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond) // the timeout ends streams

@@ -1,6 +1,10 @@
 package poll
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
@@ -69,6 +73,7 @@ type Request struct {
 
 	BySignal bool `json:"bySignal,omitempty"` // with balance
 
+	From    string        `json:"-"` // the requesting node; set by Serve
 	Timeout time.Duration `json:"-"` // of a poll; 0: Timeout
 }
 
@@ -112,4 +117,29 @@ type Recovery struct {
 	Component string    `json:"c"`
 	Key       owner.Key `json:"k,string"`
 	At        time.Time `json:"a"`
+}
+
+// ErrUnknown is the error of a handler for a Request that it does not handle.
+var ErrUnknown = errors.New("unknown request")
+
+// Serve decodes the request of a peer, and returns the encoded response of the first handler whose error
+// is not ErrUnknown.
+func Serve(ctx context.Context, peer string, body []byte, handlers ...func(context.Context, Request) (any, error)) ([]byte, error) {
+	var req Request
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, fmt.Errorf("decode request: %w", err)
+	}
+	req.From = peer
+
+	for _, handle := range handlers {
+		response, err := handle(ctx, req)
+		if errors.Is(err, ErrUnknown) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(response)
+	}
+	return nil, fmt.Errorf("%q is not known to this version", req.Want)
 }

@@ -54,7 +54,7 @@ func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
 // backlog that a new process works off in its first seconds.
 func (r *Reporter) findRateSpan(q accounting.Query, now time.Time) time.Duration {
 	longest := r.findUptime(now)
-	for _, m := range r.observer.HistoryView().Members() {
+	for _, m := range r.Observer.HistoryView().Members() {
 		if m.Serves(now) && !m.From.IsZero() {
 			longest = max(longest, now.Sub(m.From))
 		}

@@ -6,9 +6,9 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/syncs"
-	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/poll"
+	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 // A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically
@@ -24,10 +24,9 @@ type brief struct {
 
 // A briefExchange builds this node's brief and collects the briefs of its peers. Only Run collects.
 type briefExchange struct {
-	cfg     *Config
-	poller  *poll.Poller
-	local   *localTargets
-	outages *outageTracker
+	cfg    *Config
+	poller *poll.Poller
+	local  *targets.Local
 
 	overview   *cell.Cell[overview] // from the last collection
 	cache      briefCache           // belongs to Run
@@ -40,16 +39,13 @@ type briefExchange struct {
 // buildBrief returns this node's brief.
 func (e *briefExchange) buildBrief() brief {
 	b := brief{
-		View:       hashView(e.cfg.View.Load(), e.cfg.Now()),
+		View:       targets.HashView(e.cfg.View.Load(), e.cfg.Now()),
 		Overview:   e.overview.Load(),
-		HasOutages: !e.outages.isEmpty(),
-		Digests:    e.local.listDigests(),
+		HasOutages: e.local.HasOutages(),
+		Digests:    e.local.ListDigests(),
 	}
 	if e.cfg.ConfigHash != nil {
 		b.Config = e.cfg.ConfigHash()
 	}
 	return b
 }
-
-// hashView returns the value of brief.View.
-func hashView(view owner.View, now time.Time) string { return formatHash(view.Digest(now)) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/poll"
+	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 const (
@@ -50,7 +51,7 @@ type checker struct {
 	hasSeenRollout bool
 }
 
-func newChecker(cfg *Config, p *poll.Poller, local *localTargets, briefs *briefExchange) *checker {
+func newChecker(cfg *Config, p *poll.Poller, local *targets.Local, briefs *briefExchange) *checker {
 	comparer := &targetComparer{cfg: cfg, poller: p, local: local}
 	return &checker{
 		cfg:      cfg,

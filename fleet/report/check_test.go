@@ -9,14 +9,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
 	"github.com/divvy-collector/divvy/fleet/poll"
+	"github.com/divvy-collector/divvy/fleet/targets"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // waitFor waits for cond to become true, and fails the test if that takes longer
 // than limit. It returns how long it took.
-func waitFor(t *testing.T, limit time.Duration, what string, cond func() bool) time.Duration {
+func waitFor(t testing.TB, limit time.Duration, what string, cond func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	for !cond() {
@@ -34,15 +38,15 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newTestCluster(t, "a", "b", "c")
-				w.setTargets(func(string) []string { return newAddresses(30) })
-				stop := w.run()
+				w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+				stop := w.Run()
 				defer stop()
 				time.Sleep(17300 * time.Millisecond)
 				if c := w.coverage("a"); c.Targets != 30 || c.Unowned+c.Multiple+len(c.Disagree)+len(c.Faults) > 0 {
 					t.Fatalf("the coverage of a healthy cluster is %+v", c)
 				}
 				injectFault(w)
-				for _, node := range w.names {
+				for _, node := range w.Names {
 					waitFor(t, interval+2*time.Second, "reported by "+node, func() bool {
 						c := w.coverage(node)
 						for _, f := range c.Faults {
@@ -64,17 +68,17 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 					t.Errorf("divvy_fleet_nodes_disagreeing is %v; coverage has %v", got, c.Disagree)
 				}
 				if name != "label" && c.Multiple == 0 {
-					if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) > 0 {
+					if verdict := w.Nodes["c"].Fleet(t.Context()).Verdict; len(verdict) > 0 {
 						t.Errorf("discovery may only lag, and the verdict is %q", verdict)
 					}
 					time.Sleep(15*time.Second - interval) // the lag that the verdict allows
 				}
-				if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
+				if verdict := w.Nodes["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
 					t.Errorf("the verdict is %q", verdict)
 				}
-				w.setTargets(func(string) []string { return newAddresses(30) })
-				for _, h := range w.nodes {
-					h.view.Set(w.nodes["a"].view.Load())
+				w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+				for _, h := range w.Nodes {
+					h.View.Set(w.Nodes["a"].View.Load())
 				}
 				waitFor(t, maxCheckInterval, "the fault is cleared", func() bool {
 					c := w.coverage("a")
@@ -84,17 +88,17 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 		})
 	}
 	f("label", "label `instance` differs", func(w *testCluster) {
-		w.setTargets(func(node string) []string { return withLabel(newAddresses(30), "instance="+node) })
+		w.SetTargets(func(node string) []string { return fleettest.WithLabel(fleettest.NewAddresses(30), "instance="+node) })
 	})
-	f("missing", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets(newAddresses(10)...) })
-	f("no targets", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets() })
+	f("missing", "b does not find it", func(w *testCluster) { w.Nodes["b"].SetTargets(fleettest.NewAddresses(10)...) })
+	f("no targets", "b does not find it", func(w *testCluster) { w.Nodes["b"].SetTargets() })
 	f("unclustered", "b scrapes all targets", func(w *testCluster) {
-		w.nodes["b"].clustered = false
-		w.nodes["b"].setTargets(newAddresses(30)...)
-		w.nodes["b"].clustered = true // for the next setTargets
+		w.Nodes["b"].IsClustered = false
+		w.Nodes["b"].SetTargets(fleettest.NewAddresses(30)...)
+		w.Nodes["b"].IsClustered = true // for the next setTargets
 	})
 	f("views", "do not agree on who is in the cluster", func(w *testCluster) {
-		v := w.nodes["b"].view
+		v := w.Nodes["b"].View
 		v.Set(owner.NewView(v.Load().Members()[:2]...))
 	})
 }
@@ -104,15 +108,15 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 func TestVolatileLabelsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(30) })
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		stop := w.Run()
 		defer stop()
 		time.Sleep(11 * time.Second)
 		n := 0
 		refresh := func() {
-			w.setTargets(func(node string) []string {
+			w.SetTargets(func(node string) []string {
 				n++
-				return withLabel(newAddresses(30), fmt.Sprintf("__param_sig=%d", n))
+				return fleettest.WithLabel(fleettest.NewAddresses(30), fmt.Sprintf("__param_sig=%d", n))
 			})
 		}
 		begin := time.Now()
@@ -120,7 +124,7 @@ func TestVolatileLabelsAreReported(t *testing.T) {
 			refresh()
 			time.Sleep(interval / 5)
 		}
-		for _, node := range w.names {
+		for _, node := range w.Names {
 			c := w.coverage(node)
 			if len(c.Faults) == 0 || c.Unowned == 0 || !strings.Contains(c.Faults[0].Text, "URL parameter `sig` has a fresh value each time") {
 				t.Errorf("%s reports %+v", node, c)
@@ -136,12 +140,12 @@ func TestFaultStaysReportedIfTargetsChangeDuringAComparison(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
 		refresh := func() {
-			w.setTargets(func(node string) []string {
-				return withLabel(newAddresses(30), fmt.Sprintf("__param_sig=%s%d", node, time.Now().Unix()))
+			w.SetTargets(func(node string) []string {
+				return fleettest.WithLabel(fleettest.NewAddresses(30), fmt.Sprintf("__param_sig=%s%d", node, time.Now().Unix()))
 			})
 		}
 		refresh()
-		defer w.run()()
+		defer w.Run()()
 		time.Sleep(2500 * time.Microsecond) // after the requests for briefs and keys, and before those for labels
 		for second := range 30 {
 			refresh()
@@ -157,13 +161,13 @@ func TestFaultStaysReportedIfTargetsChangeDuringAComparison(t *testing.T) {
 func TestDiscoveryLagIsNotAFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(5) })
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(5) })
+		stop := w.Run()
 		defer stop()
 		for n := range 100 {
-			targets := append(newAddresses(5), fmt.Sprintf("10.0.1.%d:9100", n))
-			for _, node := range w.names {
-				w.nodes[node].setTargets(targets...)
+			targets := append(fleettest.NewAddresses(5), fmt.Sprintf("10.0.1.%d:9100", n))
+			for _, node := range w.Names {
+				w.Nodes[node].SetTargets(targets...)
 				time.Sleep(700 * time.Millisecond)
 				if c := w.coverage("a"); len(c.Faults)+c.Unowned+c.Multiple > 0 {
 					t.Fatalf("after %d changes: %+v", n, c)
@@ -177,16 +181,16 @@ func TestDiscoveryLagIsNotAFault(t *testing.T) {
 func TestMembershipChangesAreNotFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(30) })
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		stop := w.Run()
 		defer stop()
 		for range 10 {
-			members := w.nodes["a"].view.Load().Members()
+			members := w.Nodes["a"].View.Load().Members()
 			leaves := append([]owner.Member{}, members...)
 			leaves[2].Until = time.Now().Add(5 * time.Second)
 			for _, view := range []owner.View{owner.NewView(leaves...), owner.NewView(members...)} {
-				for _, h := range w.nodes {
-					h.view.Set(view)
+				for _, h := range w.Nodes {
+					h.View.Set(view)
 					time.Sleep(300 * time.Millisecond)
 				}
 				for range 40 {
@@ -203,17 +207,17 @@ func TestMembershipChangesAreNotFaults(t *testing.T) {
 func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
-		for _, h := range w.nodes {
-			h.view.Set(h.view.Load().WithQuorum(owner.Quorum{Size: 3}))
+		for _, h := range w.Nodes {
+			h.View.Set(h.View.Load().WithQuorum(owner.Quorum{Size: 3}))
 		}
-		w.setTargets(func(string) []string { return newAddresses(30) })
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		stop := w.Run()
 		defer stop()
 		time.Sleep(2 * interval)
 		if c := w.coverage("a"); c.Unowned != 30 {
 			t.Errorf("%+v", c)
 		}
-		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
+		page, err := w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
 		if err != nil || page.Targets[0].Owner != "" || page.Targets[0].Why != "fewer than 3 nodes serve, so none scrapes" {
 			t.Errorf("%+v, %v", page.Targets[0], err)
 		}
@@ -224,25 +228,25 @@ func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 func TestDriftIsReportedAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		for _, h := range w.nodes {
-			h.node.Config = fleet.Configuration{Files: map[string]string{"x.alloy": "1", "y.alloy": "1"}, Components: map[string]string{"k.a": "1", "k.b": "1"}}
+		for _, h := range w.Nodes {
+			h.Status.Config = fleet.Configuration{Files: map[string]string{"x.alloy": "1", "y.alloy": "1"}, Components: map[string]string{"k.a": "1", "k.b": "1"}}
 		}
-		stop := w.run()
+		stop := w.Run()
 		defer stop()
 		time.Sleep(10 * time.Second)
-		b := w.nodes["b"]
-		b.mu.Lock()
-		b.config = "other"
-		b.node.Config.Files = map[string]string{"x.alloy": "1", "y.alloy": "2"}
-		b.node.Config.Components = map[string]string{"k.a": "1", "k.b": "2", "k.c": "1"}
-		b.mu.Unlock()
+		b := w.Nodes["b"]
+		b.Mu.Lock()
+		b.Hash = "other"
+		b.Status.Config.Files = map[string]string{"x.alloy": "1", "y.alloy": "2"}
+		b.Status.Config.Components = map[string]string{"k.a": "1", "k.b": "2", "k.c": "1"}
+		b.Mu.Unlock()
 		time.Sleep(55 * time.Second)
-		if f := w.nodes["c"].Fleet(t.Context()); len(f.Drift) > 0 || len(f.Problems) > 0 {
+		if f := w.Nodes["c"].Fleet(t.Context()); len(f.Drift) > 0 || len(f.Problems) > 0 {
 			t.Errorf("after 55 s: %+v with the problems %+v", f.Drift, f.Problems)
 		}
 		time.Sleep(15 * time.Second)
-		for _, node := range w.names {
-			f := w.nodes[node].Fleet(t.Context())
+		for _, node := range w.Names {
+			f := w.Nodes[node].Fleet(t.Context())
 			if len(f.Drift) != 1 || fmt.Sprint(f.Drift[0].Nodes, f.Drift[0].Files, f.Drift[0].Components) != "[b] [y.alloy] [k.b k.c]" {
 				t.Errorf("%s: %+v", node, f.Drift)
 			}
@@ -260,11 +264,11 @@ func TestDriftIsReportedAfterAMinute(t *testing.T) {
 func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(30) })
-		c := w.nodes["c"]
-		c.stopped.Store(true)
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		c := w.Nodes["c"]
+		c.Stopped.Store(true)
 		begin := time.Now()
-		f := w.nodes["a"].Fleet(t.Context())
+		f := w.Nodes["a"].Fleet(t.Context())
 		if took := time.Since(begin); took > poll.Timeout+10*time.Millisecond {
 			t.Errorf("status took %s", took)
 		}
@@ -272,7 +276,7 @@ func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 			t.Errorf("%+v", f)
 		}
 		begin = time.Now()
-		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Owner: "c", Limit: 100})
+		page, err := w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{Owner: "c", Limit: 100})
 		if took := time.Since(begin); err != nil || took > poll.Timeout+10*time.Millisecond {
 			t.Errorf("targets took %s, %v", took, err)
 		}
@@ -286,15 +290,15 @@ func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 func TestProblemsAreRefreshedInBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.nodes["c"].stopped.Store(true)
-		a := w.nodes["a"]
+		w.Nodes["c"].Stopped.Store(true)
+		a := w.Nodes["a"]
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() { defer close(ended); a.Run(ctx) }()
 		if first := a.Problems(t.Context()); len(first) == 0 {
 			t.Error("a silent node is not reported")
 		}
-		w.nodes["c"].stopped.Store(false)
+		w.Nodes["c"].Stopped.Store(false)
 		for range 5 {
 			time.Sleep(3 * time.Second)
 			begin := time.Now()
@@ -315,20 +319,20 @@ func TestProblemsAreRefreshedInBackground(t *testing.T) {
 func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(30) })
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
 		for range 10 {
-			go w.nodes["a"].Fleet(t.Context())
-			go w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
-			go w.nodes["a"].Events(t.Context())
+			go w.Nodes["a"].Fleet(t.Context())
+			go w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
+			go w.Nodes["a"].Events(t.Context())
 		}
 		synctest.Wait()
 		synctest.Sleep(10 * time.Millisecond)
-		if got := w.nodes["b"].requests; got != 3 {
+		if got := w.Nodes["b"].Requests; got != 3 {
 			t.Errorf("b received %d requests; want 3", got)
 		}
 		time.Sleep(poll.CacheTTL)
-		w.nodes["a"].Fleet(t.Context())
-		if got := w.nodes["b"].requests; got != 4 {
+		w.Nodes["a"].Fleet(t.Context())
+		if got := w.Nodes["b"].Requests; got != 4 {
 			t.Errorf("b received %d requests after a second; want 4", got)
 		}
 	})
@@ -337,26 +341,67 @@ func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 func TestRolloutOfALabelIsReportedWithoutUnownedTargets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		members := slices.Clone(w.nodes["a"].view.Load().Members())
+		members := slices.Clone(w.Nodes["a"].View.Load().Members())
 		for i := range members {
 			members[i].KnowsFetchKeys = true
 		}
-		for _, h := range w.nodes {
-			h.view.Set(owner.NewView(members...))
+		for _, h := range w.Nodes {
+			h.View.Set(owner.NewView(members...))
 		}
-		w.setTargets(func(string) []string { return withLabel(newAddresses(30), "team=old") })
-		defer w.run()()
+		w.SetTargets(func(string) []string { return fleettest.WithLabel(fleettest.NewAddresses(30), "team=old") })
+		defer w.Run()()
 		for _, node := range []string{"a", "b"} {
-			w.nodes[node].setTargets(withLabel(newAddresses(30), "team=new")...)
+			w.Nodes[node].SetTargets(fleettest.WithLabel(fleettest.NewAddresses(30), "team=new")...)
 			time.Sleep(3 * interval)
 			c := w.coverage("c")
 			if c.Targets != 30 || c.Unowned+c.Multiple > 0 || len(c.Faults) == 0 || !strings.Contains(c.Faults[0].Text, "expected while a change is rolled out") {
 				t.Fatalf("after the reload of %s: %+v", node, c)
 			}
-			rows := w.nodes["c"].table.loadTable(t.Context()).rows
-			if len(rows) != 30 || slices.ContainsFunc(rows, func(r targetRow) bool { return len(r.owners) != 1 }) {
-				t.Errorf("after the reload of %s, %d targets are listed; want 30 with one owner each", node, len(rows))
+			page, err := w.Nodes["c"].Targets(t.Context(), fleet.TargetQuery{})
+			lacksSingleOwner := func(p targets.Placement) bool { return p.Owner == "" || len(p.Owners) > 0 }
+			if err != nil || len(page.Targets) != 30 || slices.ContainsFunc(page.Targets, lacksSingleOwner) {
+				t.Errorf("after the reload of %s, %d targets are listed; want 30 with one owner each: %v", node, len(page.Targets), err)
 			}
 		}
 	})
+}
+
+// An Alloy peer is reported as the owner of its targets, and as silent.
+func TestAlloyPeersAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		members := append([]owner.Member{{Name: "alloy", Peer: true}}, w.Nodes["a"].View.Load().Members()...)
+		for _, h := range w.Nodes {
+			h.View.Set(owner.NewView(members...))
+			h.Peers = append(h.Peers, fleet.Peer{Name: "alloy", Addr: "alloy:1", State: "participant", Foreign: true})
+		}
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		page, err := w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{Owner: "alloy"})
+		if err != nil || page.Matched == 0 || page.Silent[0].Reason != "it is a node of Grafana Alloy, which does not report" {
+			t.Errorf("%d targets, silent %v, %v", page.Matched, page.Silent, err)
+		}
+		stop := w.Run()
+		defer stop()
+		time.Sleep(3 * interval)
+		if f := w.Nodes["a"].Fleet(t.Context()); len(f.Verdict) > 0 || w.metric("a", "divvy_fleet_silent_nodes") != 0 {
+			t.Errorf("the verdict is %q", f.Verdict)
+		}
+	})
+}
+
+func TestSingleNodeReportsWithoutCluster(t *testing.T) {
+	r := New(Config{Self: "me", View: cell.New(owner.Alone("me")), Targets: targets.Config{List: func() []status.Target {
+		return []status.Target{{Component: "x", Key: 1, URL: "http://h/", Interval: time.Minute, Clustered: true, Health: status.Unknown}}
+	}}})
+	f := r.Fleet(t.Context())
+	if len(f.Nodes) != 1 || f.Nodes[0].Name != "me" || len(f.Silent) != 0 || f.Nodes[0].Load.Owned != 1 {
+		t.Errorf("%+v", f)
+	}
+	page, err := r.Targets(t.Context(), fleet.TargetQuery{URL: "http://h/"})
+	if err != nil || page.Matched != 1 || page.Targets[0].Owner != "me" || page.Targets[0].Why != "the only node that serves" {
+		t.Errorf("%+v, %v", page, err)
+	}
+	if _, err := r.Detail(t.Context(), "x", 2); err == nil || err.Error() != `no node knows a target of "x" with the key 2` {
+		t.Errorf("%v", err)
+	}
 }

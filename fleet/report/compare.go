@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/poll"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -26,57 +27,54 @@ const (
 	maxOddKeys = 50_000
 )
 
-// buildLatestOwnerTable returns the OwnerTable of a component's current targets. With a partner, it has only the
-// targets of that pair.
-func (l *localTargets) buildLatestOwnerTable(component, partner string) coverage.OwnerTable {
-	return l.buildOwnerTable(l.restrictToPair(l.loadLatestSet(component), partner))
+// A targetComparer compares the targets of nodes whose digests differ, by requesting their OwnerTables
+// and Marks.
+type targetComparer struct {
+	cfg    *Config
+	poller *poll.Poller
+	local  *targets.Local
 }
 
-// buildOwnerTable returns the keys of s with their owners in this node's View. Each owner is looked up at
-// the target's next slot. A nil set is empty.
-func (l *localTargets) buildOwnerTable(s *targetSet) coverage.OwnerTable {
-	if s == nil {
-		return coverage.NewOwnerTable(l.cfg.Self, false)
-	}
+// buildOwnerTable returns the keys of a component's current targets with their owners in this node's
+// View. Each owner is looked up at the target's next slot. With a partner, the table has only the
+// targets of that pair.
+func (t *targetComparer) buildOwnerTable(component, partner string) coverage.OwnerTable {
+	list, isClustered := t.local.ListLatest(component, partner)
+	view := t.cfg.View.Load()
+	now := t.cfg.Now()
 
-	view := l.cfg.View.Load()
-	now := l.cfg.Now()
-	b := coverage.NewOwnerTable(l.cfg.Self, s.clustered)
-	for i := range s.targets {
-		t := &s.targets[i]
-		m, _ := t.Owner(view, nextSlot(t, now))
-		b.Add(t.Key, m.Name)
+	table := coverage.NewOwnerTable(t.cfg.Self, isClustered)
+	for i := range list {
+		target := &list[i]
+		m, _ := target.Owner(view, targets.NextSlot(target, now))
+		table.Add(target.Key, m.Name)
 	}
-	return b
+	return table
 }
 
 // listMarks returns the Marks of a component's current targets whose keys are in wanted, sorted by
 // URL. It omits targets that no longer exist.
-func (l *localTargets) listMarks(component string, wanted []owner.Key) []coverage.Mark {
-	list := []coverage.Mark{}
-	s := l.loadLatestSet(component)
-	if s == nil {
-		return list
+func (t *targetComparer) listMarks(component string, wanted []owner.Key) []coverage.Mark {
+	marks := []coverage.Mark{}
+	list, _ := t.local.ListLatest(component, "")
+	if len(list) == 0 {
+		return marks
 	}
 
 	isWanted := func(key owner.Key) bool {
 		_, ok := slices.BinarySearch(wanted, key)
 		return ok
 	}
-	origins := map[owner.Key]telemetry.Labels{}
-	if l.cfg.Origins != nil {
-		origins = l.cfg.Origins(s.component, isWanted)
-	}
-
-	for i := range s.targets {
-		t := &s.targets[i]
-		if discovered, ok := origins[t.Key]; ok && isWanted(t.Key) {
-			list = append(list, coverage.Mark{Key: t.Key, URL: t.URL, Labels: dropMetaLabels(discovered)})
+	origins := t.local.ListOrigins(component, isWanted)
+	for i := range list {
+		target := &list[i]
+		if discovered, ok := origins[target.Key]; ok && isWanted(target.Key) {
+			marks = append(marks, coverage.Mark{Key: target.Key, URL: target.URL, Labels: dropMetaLabels(discovered)})
 		}
 	}
 
-	slices.SortStableFunc(list, func(a, b coverage.Mark) int { return cmp.Compare(a.URL, b.URL) })
-	return list[:min(len(list), maxMarks)]
+	slices.SortStableFunc(marks, func(a, b coverage.Mark) int { return cmp.Compare(a.URL, b.URL) })
+	return marks[:min(len(marks), maxMarks)]
 }
 
 // dropMetaLabels reduces the discovered labels of a target to the ones that make up its key.
@@ -88,14 +86,6 @@ func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 		}
 	})
 	return b.Labels()
-}
-
-// A targetComparer compares the targets of nodes whose digests differ, by requesting their OwnerTables
-// and Marks.
-type targetComparer struct {
-	cfg    *Config
-	poller *poll.Poller
-	local  *localTargets
 }
 
 // compareTargets fetches an OwnerTable from each group of agreeing nodes and computes the coverage. It
@@ -146,9 +136,9 @@ func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDiges
 		wg.Go(func() {
 			switch {
 			case slices.Contains(nodes[o], t.cfg.Self):
-				ownerTables[i] = t.local.buildLatestOwnerTable(c.component, c.partner)
+				ownerTables[i] = t.buildOwnerTable(c.component, c.partner)
 			case o.hash == "": // these nodes have no targets
-				ownerTables[i] = t.local.buildOwnerTable(nil)
+				ownerTables[i] = coverage.NewOwnerTable(t.cfg.Self, false)
 			default:
 				req := poll.Request{Want: poll.WantOwnerTable, Component: c.component}
 				if c.partner != "" {
@@ -198,7 +188,7 @@ func (t *targetComparer) fetchMarks(
 		wg.Go(func() {
 			var err error // without marks, the keys are still counted
 			if slices.Contains(ownerTables[n].Nodes, t.cfg.Self) {
-				marks[n] = t.local.listMarks(component, keys)
+				marks[n] = t.listMarks(component, keys)
 			} else {
 				req := poll.Request{Want: poll.WantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
 				marks[n], err = poll.Send[[]coverage.Mark](ctx, t.poller, t.chooseSource(ownerTables[n].Nodes), req)

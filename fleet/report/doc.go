@@ -6,9 +6,6 @@
 //	                                 ├─► merge ─► Fleet, Page, Detail, Event …
 //	Config.Ask ─► each peer's Answer ┘
 //
-// Each node reports the targets that it scrapes according to its own View, so disagreements about
-// ownership are visible.
-//
 // Three results are derived from the responses: coverage, whether each target of each component is
 // scraped by exactly one node (package coverage); drift, whether all nodes run the same
 // configuration; and the verdict, a list of all problems as sentences. Run updates the first two in
@@ -30,8 +27,7 @@
 // A node polls only the peers that it watches. The first serving node by name polls all peers, and the
 // others take coverage and drift from its status.
 // While the View keeps changing, only targets and configurations count as differences
-// (scope.go). The lists of failing targets also come from the watched peers; a node with failing
-// targets requests the lists of all peers after a change of the View (handover.go).
+// (scope.go).
 //
 // # History of the signals
 //
@@ -45,15 +41,9 @@
 // A Reporter passes queries and the requests of peers to parts that own their state. They read the
 // same Config, and none of them calls the Reporter's methods.
 //
-//	localTargets     caches this node's targets, and derives digests and load from them
 //	briefExchange    builds this node's brief, and collects and caches the briefs of peers
 //	checker          derives coverage and drift from briefs, with a targetComparer and a pairChecker
 //	configDiffCache  fetches and keeps the differences between configurations
-//	outageTracker    records since when targets fail
-//	outageExchange   shares these outages and their ends with peers
-//	targetPager      builds pages of targets from the parts that the nodes send
-//	tableLoader      builds the table of all targets, if the nodes disagree
-//	trialRunner      fetches a target from several nodes on request
 //	logReporter      lists log sources, and the logs that dead nodes leave unread
 //	volumeMeter      measures and samples the data that this node sends
 //	copyStore        keeps the history of the signals of nodes that crash or leave

@@ -76,7 +76,7 @@ func findUnsharedHosts(nodes []fleet.Node) map[string]string {
 		n := &nodes[i]
 		hasUnshared := slices.ContainsFunc(n.Targets, func(d fleet.Digest) bool { return !d.Clustered })
 		if hasUnshared && n.Until.IsZero() {
-			hosts[n.Name] = findHost(n.Addr)
+			hosts[n.Name] = fleet.FindHost(n.Addr)
 		}
 	}
 	return hosts

@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
 
@@ -31,15 +32,15 @@ func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b", "c")
 			for name, list := range map[string][]duplicates.Target{"a": a, "b": b, "c": targets(mimir, false, 1e6, 1e6+5)} {
-				n := w.nodes[name]
-				n.clustered = false
-				n.node.Addr = name + ":1"
+				n := w.Nodes[name]
+				n.IsClustered = false
+				n.Status.Addr = name + ":1"
 				n.cfg.Fingerprints = func() []duplicates.Set { return duplicates.Collect(component, list) }
 				n.applyConfig()
 			}
-			w.setTargets(func(string) []string { return newAddresses(1) })
+			w.SetTargets(func(string) []string { return fleettest.NewAddresses(1) })
 
-			fleet := w.nodes["c"].Fleet(t.Context())
+			fleet := w.Nodes["c"].Fleet(t.Context())
 			got = slices.Concat(fleet.Problems, fleet.NoteDetails)
 		})
 

@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
 )
 
 // A loan is explained on each target, and once in the timeline. When the targets return, the reason
@@ -18,15 +19,17 @@ import (
 func TestLoansAreExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(60) })
-		w.busy = []string{"b"}
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(60) })
+		for _, h := range w.Nodes {
+			h.busy = []string{"b"}
+		}
+		stop := w.Run()
 		defer stop()
 		time.Sleep(7 * time.Second)
-		baseView := w.nodes["a"].view.Load()
+		baseView := w.Nodes["a"].View.Load()
 		var loans []owner.Loan
 		date := time.Now().Add(5 * time.Second).Round(0)
-		for _, x := range w.nodes["a"].listTargets()[:30] {
+		for _, x := range w.Nodes["a"].ListTargets()[:30] {
 			if m, _ := baseView.Owner(x.Key, date); m.Name == "b" {
 				loans = append(loans, owner.Loan{At: x.Key, Holder: "a", From: date, Since: date})
 			}
@@ -34,11 +37,11 @@ func TestLoansAreExplained(t *testing.T) {
 		// applyLoans publishes the loans, and returns the moves and balance events that node c
 		// reports for date.
 		applyLoans := func(reason string) (moved int, events []string) {
-			for _, h := range w.nodes {
-				h.view.Set(baseView.WithLoans(loans))
+			for _, h := range w.Nodes {
+				h.View.Set(baseView.WithLoans(loans))
 			}
 			time.Sleep(6 * time.Second)
-			page, err := w.nodes["c"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
+			page, err := w.Nodes["c"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -50,7 +53,7 @@ func TestLoansAreExplained(t *testing.T) {
 					}
 				}
 			}
-			for _, e := range w.nodes["c"].Events(t.Context()) {
+			for _, e := range w.Nodes["c"].Events(t.Context()) {
 				if e.Kind == fleet.EventBalanced && e.Date.Equal(date) {
 					events = append(events, e.Text)
 				}
@@ -61,7 +64,7 @@ func TestLoansAreExplained(t *testing.T) {
 		if want := []string{fmt.Sprintf("b was busy and gave %s to a", humanize.CountOf(moved, "target"))}; moved < len(loans) || !slices.Equal(events, want) {
 			t.Errorf("%d targets moved by %d loans; the events are %q", moved, len(loans), events)
 		}
-		if got := w.nodes["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {
+		if got := w.Nodes["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {
 			t.Errorf("the fleet has %d loans; want %d", len(got), len(loans))
 		}
 		date = time.Now().Add(5 * time.Second).Round(0)
@@ -79,20 +82,20 @@ func TestLoansAreExplained(t *testing.T) {
 func TestMovesAreExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(60) })
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(60) })
+		stop := w.Run()
 		defer stop()
 		time.Sleep(7 * time.Second)
-		before := w.nodes["a"].view.Load()
+		before := w.Nodes["a"].View.Load()
 		died := time.Now().Add(-2 * time.Second).Truncate(time.Millisecond)
-		w.changeMember("b", func(p *fleet.Peer) {
+		w.ChangeMember("b", func(p *fleet.Peer) {
 			p.Down = true
 			p.Gone = true
 			p.DownAt = died
 		}, func(m *owner.Member) { m.Until = died })
 		time.Sleep(2 * time.Second)
 		moved := 0
-		page, err := w.nodes["c"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
+		page, err := w.Nodes["c"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -110,15 +113,15 @@ func TestMovesAreExplained(t *testing.T) {
 				t.Errorf("%s: since %s, previous %q, why %q; want %s", p.URL, p.Since, p.Previous, p.Why, want)
 			}
 		}
-		events := w.nodes["c"].Events(t.Context())
+		events := w.Nodes["c"].Events(t.Context())
 		deaths := slices.DeleteFunc(slices.Clone(events), func(e fleet.Event) bool { return e.Kind != fleet.EventDied })
 		if len(deaths) != 1 || deaths[0].Moved != moved || !deaths[0].At.Equal(died) {
 			t.Errorf("%d targets moved, and there are %+v", moved, deaths)
 		}
 		back := time.Now().Add(5 * time.Second).Truncate(time.Millisecond)
-		w.changeMember("b", func(p *fleet.Peer) { *p = fleet.Peer{Name: "b", Addr: p.Addr, Instance: "b2", From: back} }, func(m *owner.Member) { m.From, m.Until = back, time.Time{} })
+		w.ChangeMember("b", func(p *fleet.Peer) { *p = fleet.Peer{Name: "b", Addr: p.Addr, Instance: "b2", From: back} }, func(m *owner.Member) { m.From, m.Until = back, time.Time{} })
 		time.Sleep(time.Second)
-		page, _ = w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
+		page, _ = w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{Limit: 100})
 		announced := 0
 		for _, p := range page.Targets {
 			if p.Owner == "b" || strings.HasSuffix(p.Why, "; b takes it over at "+humanize.TimeInUTC(back)) {
@@ -127,7 +130,7 @@ func TestMovesAreExplained(t *testing.T) {
 		}
 		time.Sleep(6 * time.Second)
 		var got []string
-		for _, e := range w.nodes["a"].Events(t.Context()) {
+		for _, e := range w.Nodes["a"].Events(t.Context()) {
 			if e.Node == "b" {
 				got = append(got, fmt.Sprint(e.Kind, " ", e.Moved))
 			}

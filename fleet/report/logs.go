@@ -64,7 +64,7 @@ func (r *Reporter) Logs(ctx context.Context, q fleet.LogQuery) (LogPage, error) 
 		return LogPage{}, fmt.Errorf("state %q is not one of %s", q.State, strings.Join(status.SourceStates[:], ", "))
 	}
 	var err error
-	if q.Offset, q.Limit, err = normalizeRange(q.Offset, q.Limit); err != nil {
+	if q.Offset, q.Limit, err = fleet.NormalizeRange(q.Offset, q.Limit); err != nil {
 		return LogPage{}, err
 	}
 
@@ -142,7 +142,7 @@ func selectLogs(node string, sources []status.Source, losses []status.Loss, q fl
 	wantsNode := q.Node == "" || q.Node == node
 	wantsComponent := func(id string) bool { return q.Component == "" || q.Component == id }
 	text := strings.ToLower(strings.TrimSpace(q.Text))
-	wantsName := func(name string) bool { return text == "" || containsFold(name, text) }
+	wantsName := func(name string) bool { return text == "" || fleet.ContainsFold(name, text) }
 
 	p := LogPage{Total: len(sources), Counts: map[string]int{}}
 	components := map[string]bool{}
@@ -210,7 +210,7 @@ func mergeLogs(parts []LogPage) LogPage {
 func sumLosses(list []LogLoss) []LogLoss {
 	compareLosses := func(a, b LogLoss) int {
 		return cmp.Or(
-			compareBool(a.Wanted, b.Wanted),
+			fleet.CompareBool(a.Wanted, b.Wanted),
 			strings.Compare(a.Component, b.Component),
 			strings.Compare(a.Reason, b.Reason),
 		)

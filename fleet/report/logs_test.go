@@ -29,15 +29,15 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 	w := newTestCluster(t, "a", "b", "c")
 	lost := status.Loss{Component: "loki.source.api.x", Reason: "labels", Count: 2}
 	wanted := status.Loss{Component: "loki.process.x", Reason: "stage noise", Count: 100, Wanted: true}
-	w.nodes["a"].setLogSources([]status.Loss{wanted, lost},
+	w.Nodes["a"].setLogSources([]status.Loss{wanted, lost},
 		status.Source{Name: "/fine", Open: true, Lines: 10}, status.Source{Name: "/gone", Lines: 5},
 		status.Source{Name: "/slow", Open: true, Lines: 1, Lag: time.Minute, Bytes: 100})
-	w.nodes["b"].setLogSources([]status.Loss{lost, wanted},
+	w.Nodes["b"].setLogSources([]status.Loss{lost, wanted},
 		status.Source{Name: "/slower", Open: true, Lag: time.Hour, Bytes: 7}, status.Source{Name: "/secret", Err: "permission denied"})
-	w.nodes["c"].stopped.Store(true)
+	w.Nodes["c"].Stopped.Store(true)
 	f := func(q fleet.LogQuery, sum LogSum, want ...string) {
 		t.Helper()
-		page, err := w.nodes["a"].Logs(t.Context(), q)
+		page, err := w.Nodes["a"].Logs(t.Context(), q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,7 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 	f(fleet.LogQuery{State: "current"}, LogSum{Sources: 1, Lines: 10}, "a /fine: current")
 	f(fleet.LogQuery{Component: "loki.source.file.y"}, LogSum{})
 
-	page, err := w.nodes["b"].Logs(t.Context(), fleet.LogQuery{State: "closed"})
+	page, err := w.Nodes["b"].Logs(t.Context(), fleet.LogQuery{State: "closed"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,14 +77,14 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 // A source with a long lag is a problem that links to the Logs page.
 func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 	w := newTestCluster(t, "a")
-	w.nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: 30 * time.Second}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
+	w.Nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: 30 * time.Second}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
 		status.Source{Name: "/slower", Lag: time.Hour}, status.Source{Name: "/gone", Lag: time.Hour, Err: "permission denied"})
 	want := []fleet.Problem{{
 		Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: fleet.AboutDelivery, Component: "loki.source.file.x",
 		Severity: fleet.SeverityDelayed, Cause: "logs are written faster than they are read", Nodes: fleet.NewNodeSet("a"), Runbook: "runbooks#reading-logs-is-behind",
 		Code: condition.ReadingBehind, Count: 2,
 	}}
-	got := w.nodes["a"].Fleet(t.Context()).Problems
+	got := w.Nodes["a"].Fleet(t.Context()).Problems
 	if len(got) != 1 || time.Since(got[0].Since).Round(time.Minute) != time.Hour {
 		t.Fatalf("got %+v; want one problem since an hour ago", got)
 	}
@@ -99,7 +99,7 @@ func TestInvalidLogQueriesAreRejected(t *testing.T) {
 	w := newTestCluster(t, "a")
 	f := func(q fleet.LogQuery, want string) {
 		t.Helper()
-		if _, err := w.nodes["a"].Logs(t.Context(), q); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := w.Nodes["a"].Logs(t.Context(), q); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v; want %q", q, err, want)
 		}
 	}

@@ -16,13 +16,13 @@ func TestOutdatedPeerIsAProblemUntilItIsUpgraded(t *testing.T) {
 	f := func(report string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			a := newTestCluster(t, "a", "b", "c").nodes["a"]
+			a := newTestCluster(t, "a", "b", "c").Nodes["a"]
 			isUpgraded := false
 			a.cfg.Ask = func(ctx context.Context, node string, body []byte) ([]byte, error) {
 				if node == "c" && !isUpgraded {
 					return []byte(report), nil
 				}
-				return a.send(ctx, node, body)
+				return a.Send(ctx, node, body)
 			}
 			a.applyConfig()
 
@@ -50,11 +50,11 @@ func TestCurrentBuildIsNotOutdatedWhateverItsVersion(t *testing.T) {
 	for _, version := range []string{"v0.6.0", "v0.10.0", "v0.0.0-dev", "v0.1.0", "acme-7", ""} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b")
-			for _, n := range w.nodes {
-				n.node.Version = version
+			for _, n := range w.Nodes {
+				n.Status.Version = version
 			}
 
-			if got := w.nodes["a"].Fleet(t.Context()).Problems; len(got) > 0 {
+			if got := w.Nodes["a"].Fleet(t.Context()).Problems; len(got) > 0 {
 				t.Errorf("%q: got %+v", version, got)
 			}
 		})

@@ -7,10 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/poll"
-	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 // With shared discovery, only the owner of a target and its successor list it. These two are its
@@ -26,103 +25,16 @@ const (
 	recheckInterval = 15 * time.Second
 )
 
-// A pairIndex has this node's shared targets by partner.
-type pairIndex struct {
-	owned map[string]int                   // by component
-	sets  map[string]map[string]*targetSet // by partner and component, without the targets
-}
-
-// findPartner returns the other node in the pair of t, or "" if this node is not in it.
-func findPartner(t *status.Target, view owner.View, self string, now time.Time) (partner string, isOwner bool) {
-	first, _ := view.OwnerOf(t.Locator(), now)
-	second, _ := view.SuccessorOf(t.Locator(), now)
-
-	switch self {
-	case first.Name:
-		return second.Name, true
-	case second.Name:
-		return first.Name, false
-	}
-	return "", false
-}
-
-// pairTargets returns the pairIndex, at most a second old unless there are very many targets.
-func (l *localTargets) pairTargets() pairIndex {
-	return l.paired.GetThrottled(l.cfg.Now(), poll.CacheTTL, func() pairIndex {
-		view := l.cfg.View.Load()
-		now := l.cfg.Now()
-
-		p := pairIndex{owned: map[string]int{}, sets: map[string]map[string]*targetSet{}}
-		for t := range l.listShared() {
-			partner, isOwner := findPartner(t, view, l.cfg.Self, now)
-			if isOwner {
-				p.owned[t.Component]++
-			}
-			if partner == "" {
-				continue
-			}
-
-			if p.sets[partner] == nil {
-				p.sets[partner] = map[string]*targetSet{}
-			}
-			if p.sets[partner][t.Component] == nil {
-				p.sets[partner][t.Component] = &targetSet{component: t.Component, clustered: true}
-			}
-			p.sets[partner][t.Component].add(t)
-		}
-		return p
-	})
-}
-
-// isPartial reports whether a component may list only a part of the targets now.
-func (l *localTargets) isPartial(component string) bool {
-	if l.cfg.HasPartialTargets == nil {
-		return false
-	}
-	return l.cfg.View.Load().SharesDiscovery(l.cfg.Now()) && l.cfg.HasPartialTargets(component)
-}
-
-// markPartial completes the digests of partial lists in place, and returns its argument.
-func (l *localTargets) markPartial(digests []fleet.Digest) []fleet.Digest {
-	for i := range digests {
-		if d := &digests[i]; d.Clustered && l.isPartial(d.Component) {
-			d.IsPartial = true
-			d.Owned = l.pairTargets().owned[d.Component]
-		}
-	}
-	return digests
-}
-
 // describePair returns the brief of the targets of this node's pair with a partner.
-func (l *localTargets) describePair(partner string) brief {
-	b := brief{View: hashView(l.cfg.View.Load(), l.cfg.Now())}
-	for _, s := range l.pairTargets().sets[partner] {
-		b.Digests = append(b.Digests, s.digest())
-	}
-	slices.SortFunc(b.Digests, func(x, y fleet.Digest) int { return cmp.Compare(x.Component, y.Component) })
-	return b
-}
-
-// restrictToPair returns the targets of s in this node's pair with a partner, or s if that is "".
-func (l *localTargets) restrictToPair(s *targetSet, partner string) *targetSet {
-	if s == nil || partner == "" {
-		return s
-	}
-
-	view := l.cfg.View.Load()
-	now := l.cfg.Now()
-	targets := slices.DeleteFunc(slices.Clone(s.targets), func(t status.Target) bool {
-		found, _ := findPartner(&t, view, l.cfg.Self, now)
-		return found != partner
-	})
-	return &targetSet{component: s.component, clustered: s.clustered, targets: targets}
+func (t *targetComparer) describePair(partner string) brief {
+	return brief{View: targets.HashView(t.cfg.View.Load(), t.cfg.Now()), Digests: t.local.ListPairDigests(partner)}
 }
 
 // A pairChecker compares this node's shared targets with those of its partners. It belongs to Run.
 type pairChecker struct {
 	cfg      *Config
 	poller   *poll.Poller
-	local    *localTargets
+	local    *targets.Local
 	comparer *targetComparer
 
 	byPartner   map[string]*pairCheck
@@ -140,17 +52,17 @@ type pairCheck struct {
 
 // updatePartners adds the current partners, and forgets the others after a change of the View. Until
 // then, a pair without targets on this node may be a fault.
-func (c *pairChecker) updatePartners(sets map[string]map[string]*targetSet, view uint64) {
+func (c *pairChecker) updatePartners(partners []string, view uint64) {
 	if c.byPartner == nil {
 		c.byPartner = map[string]*pairCheck{}
 	}
 
 	if view != c.view {
-		maps.DeleteFunc(c.byPartner, func(partner string, _ *pairCheck) bool { return sets[partner] == nil })
+		maps.DeleteFunc(c.byPartner, func(partner string, _ *pairCheck) bool { return !slices.Contains(partners, partner) })
 	}
 	c.view = view
 
-	for partner := range sets {
+	for _, partner := range partners {
 		if c.byPartner[partner] == nil {
 			c.byPartner[partner] = &pairCheck{coverageTracker: newCoverageTracker(c.comparer)}
 		}
@@ -163,7 +75,7 @@ func (c *pairChecker) choosePartners(now time.Time) (chosen []string) {
 	partners := slices.SortedFunc(maps.Keys(c.byPartner), func(a, b string) int {
 		x, y := c.byPartner[a], c.byPartner[b]
 		return cmp.Or(
-			compareBool(len(x.components) == 0, len(y.components) == 0),
+			fleet.CompareBool(len(x.components) == 0, len(y.components) == 0),
 			x.polledAt.Compare(y.polledAt),
 			cmp.Compare(a, b),
 		)
@@ -173,7 +85,7 @@ func (c *pairChecker) choosePartners(now time.Time) (chosen []string) {
 		switch {
 		case len(chosen) == maxPartners:
 			return chosen
-		case c.byPartner[partner].agreed != c.local.describePair(partner).computeChecksum():
+		case c.byPartner[partner].agreed != c.comparer.describePair(partner).computeChecksum():
 			chosen = append(chosen, partner)
 		case now.Sub(c.recheckedAt) >= recheckInterval:
 			chosen = append(chosen, partner)
@@ -195,7 +107,7 @@ func (c *pairChecker) checkPairs(ctx context.Context, all map[string]*componentD
 	}
 
 	now := c.cfg.Now()
-	c.updatePartners(c.local.pairTargets().sets, c.cfg.View.Load().Digest(now))
+	c.updatePartners(c.local.ListPartners(), c.cfg.View.Load().Digest(now))
 
 	var peers []fleet.Peer
 	for _, partner := range c.choosePartners(now) {
@@ -228,7 +140,7 @@ func (c *pairChecker) reset() {
 // checkPair compares the brief of a partner with this node's, and updates the partner's pairCheck.
 func (c *pairChecker) checkPair(ctx context.Context, theirs poll.Response[brief], all map[string]*componentDigests) {
 	now := c.cfg.Now()
-	ours := poll.Response[brief]{Node: c.cfg.Self, Value: c.local.describePair(theirs.Node)}
+	ours := poll.Response[brief]{Node: c.cfg.Self, Value: c.comparer.describePair(theirs.Node)}
 	pair := groupDigests([]poll.Response[brief]{ours, theirs}, c.cfg.View.Load(), now)
 	maps.DeleteFunc(pair, func(id string, _ *componentDigests) bool { return all[id] == nil || !all[id].isPartial })
 

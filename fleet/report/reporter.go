@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/tap"
-	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -25,25 +25,18 @@ import (
 // safe for concurrent use. A nil function provides no data.
 type Config struct {
 	fleet.Env
+
+	// New sets the Env of the parts.
+	Targets targets.Config
+
 	Cluster string // name of the cluster
 
 	Describe func() fleet.Node // this node; the Reporter sets Targets, Events, Problems and Notes
-	Targets  func() []status.Target
 
-	// Summaries is like Targets, but omits job, URL and labels if a peer scrapes the target. If it
-	// is nil, it is derived from Targets.
-	Summaries iter.Seq[status.Target]
-
-	TargetSummary func() []status.TargetSummary // of the components that have targets; nil: derived from Targets
-	Costs         func() []status.Cost          // of the targets that this node has scraped
-	Scrapes       func(component string, key owner.Key) []status.Scrape
-	Discovered    func(component string, key owner.Key) (telemetry.Labels, bool)
-	Origins       func(component string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
-	Explain       func(wanted func(before, after telemetry.Labels) bool) []status.Relabelling
-	Queues        func() []status.Endpoint // as in Describe, but cheaper
-	Histories     func() []History         // of all endpoints
-	Sources       func() []status.Source   // of logs
-	Losses        func() []status.Loss     // of logs
+	Queues    func() []status.Endpoint // as in Describe, but cheaper
+	Histories func() []History         // of all endpoints
+	Sources   func() []status.Source   // of logs
+	Losses    func() []status.Loss     // of logs
 
 	Balances     func(accounting.Query) []accounting.Balance
 	AddVolume    func(b *volume.Builder, component string) // of that component, or of all
@@ -58,9 +51,6 @@ type Config struct {
 	// Fingerprints returns the sets of the unshared targets of all components.
 	Fingerprints func() []duplicates.Set
 
-	// HasPartialTargets reports whether a component gets its targets from shared discovery.
-	HasPartialTargets func(component string) bool
-
 	// IsHostDeleted reports whether the Kubernetes node with an owner.HostKey has been deleted.
 	IsHostDeleted func(owner.Key) bool
 
@@ -69,9 +59,6 @@ type Config struct {
 
 	// IsRelay reports whether a component sends its items to the nodes of this cluster.
 	IsRelay func(component string) bool
-
-	// Try fetches a target once from this node, and discards the response.
-	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
 
 	// Follow returns this node's part of Why. Like Try, it may send requests to targets.
 	Follow func(context.Context, explain.Query) explain.Report
@@ -95,23 +82,21 @@ type Config struct {
 
 // A Reporter reports on the whole fleet from this node. It is safe for concurrent use.
 type Reporter struct {
+	*targets.Finder
+
+	Observer *fleet.Observer // of this node
+	Local    *targets.Local  // this node's targets
+
 	cfg Config
 
-	// The package comment describes the parts.
-	observer       *fleet.Observer
-	poller         *poll.Poller
-	local          *localTargets
-	briefs         *briefExchange
-	configDiffs    *configDiffCache
-	duplicates     *duplicateFinder
-	outages        *outageTracker
-	outageExchange *outageExchange
-	pager          *targetPager
-	table          *tableLoader
-	trials         *trialRunner
-	logs           *logReporter
-	volume         *volumeMeter
-	proposer       *proposer
+	poller      *poll.Poller
+	comparer    *targetComparer
+	briefs      *briefExchange
+	configDiffs *configDiffCache
+	duplicates  *duplicateFinder
+	logs        *logReporter
+	volume      *volumeMeter
+	proposer    *proposer
 
 	earlier savedHistory // of the previous process
 	started time.Time
@@ -136,7 +121,7 @@ func New(cfg Config) *Reporter {
 	r.createParts()
 
 	if cfg.Registry != nil {
-		cfg.Registry.MustRegister(newFleetCollector(r.lastCheck), newLoadCollector(&r.cfg))
+		cfg.Registry.MustRegister(newFleetCollector(r.lastCheck))
 	}
 	return r
 }
@@ -145,56 +130,40 @@ func New(cfg Config) *Reporter {
 func (r *Reporter) createParts() {
 	cfg := &r.cfg
 	r.poller = poll.New(poll.Config{Env: cfg.Env, Ask: cfg.Ask, Watched: cfg.Watched})
-	r.outages = newOutageTracker()
 	r.volume = &volumeMeter{cfg: cfg}
 	r.proposer = &proposer{meter: r.volume, poller: r.poller}
 
-	r.local = &localTargets{cfg: cfg, outages: r.outages}
-	r.observer = fleet.NewObserver(fleet.Config{
+	cfg.Targets.Env = cfg.Env
+	r.Local = targets.NewLocal(cfg.Targets)
+	r.comparer = &targetComparer{cfg: cfg, poller: r.poller, local: r.Local}
+	r.Observer = fleet.NewObserver(fleet.Config{
 		Env:           cfg.Env,
 		Describe:      cfg.Describe,
 		Queues:        cfg.Queues,
-		TargetSummary: cfg.TargetSummary,
+		TargetSummary: cfg.Targets.TargetSummary,
 		Sources:       func() []status.Source { return r.logs.listSources() },
-		LocateShared:  r.local.locateShared,
-		FindSkipped:   r.local.findSkippedTargets,
+		LocateShared:  r.Local.LocateShared,
+		FindSkipped:   r.Local.FindSkippedTargets,
 		IsHostDeleted: cfg.IsHostDeleted,
 		Busy:          cfg.Busy,
 	})
 	r.configDiffs = &configDiffCache{cfg: cfg, poller: r.poller}
 	r.duplicates = &duplicateFinder{cfg: cfg, poller: r.poller}
-	r.trials = &trialRunner{cfg: cfg, poller: r.poller}
-	r.logs = &logReporter{cfg: cfg, poller: r.poller, observer: r.observer}
+	r.logs = &logReporter{cfg: cfg, poller: r.poller, observer: r.Observer}
 
 	r.briefs = &briefExchange{
 		cfg:      cfg,
 		poller:   r.poller,
-		local:    r.local,
-		outages:  r.outages,
+		local:    r.Local,
 		overview: cell.New(overview{}),
 	}
-	r.outageExchange = &outageExchange{
-		cfg:        cfg,
-		poller:     r.poller,
-		outages:    r.outages,
-		arePeersUp: r.briefs.peersAreUp.Load,
-	}
-
-	r.table = &tableLoader{cfg: cfg, poller: r.poller, local: r.local, observer: r.observer}
-	r.pager = &targetPager{
-		cfg:      cfg,
-		poller:   r.poller,
-		local:    r.local,
-		outages:  r.outages,
-		observer: r.observer,
-		table:    r.table,
-	}
+	r.Finder = targets.NewFinder(r.Local, r.poller, r.Observer)
 }
 
 // Node returns the status of this node.
 func (r *Reporter) Node() fleet.Node {
 	n := r.describeSelf()
-	n.Jobs = r.jobs.GetThrottled(r.cfg.Now(), poll.CacheTTL, r.countJobs)
+	n.Jobs = r.jobs.GetThrottled(r.cfg.Now(), poll.CacheTTL, func() []fleet.Job { return r.Local.CountJobs(r.logs.listSources()) })
 	return n
 }
 
@@ -212,17 +181,13 @@ func (r *Reporter) describeSelf() fleet.Node {
 		n.Drift = check.drift
 	}
 
-	inv := r.local.loadSummary()
-	n.Targets = r.local.markPartial(inv.digests())
-	n.Conditions = slices.Concat(n.Conditions, listLoopbackNotes(inv, r.cfg.ListPeers()))
-	inv.copyLoadTo(&n.Load)
-	n.Down = r.local.groupFailing()
+	r.Local.AddTo(&n)
 
 	if n.Config.Hash == "" && r.cfg.ConfigHash != nil {
 		n.Config.Hash = r.cfg.ConfigHash()
 	}
 	n.FollowsChange = r.followsChange(&n)
-	r.observer.Complete(&n, check.coverage, check.drift)
+	r.Observer.Complete(&n, check.coverage, check.drift)
 	return n
 }
 
@@ -267,16 +232,6 @@ func (r *Reporter) buildStatus(polled poll.Result[fleet.Node]) fleet.Status {
 	return f
 }
 
-// Targets returns the targets that q selects, across all components and nodes. It fails if q is
-// invalid.
-func (r *Reporter) Targets(ctx context.Context, q fleet.TargetQuery) (Page, error) {
-	match, err := compileQuery(q)
-	if err != nil {
-		return Page{}, err
-	}
-	return r.pager.loadPage(ctx, match), nil
-}
-
 // Events returns the merged events of all nodes, oldest first.
 func (r *Reporter) Events(ctx context.Context) []fleet.Event {
 	lists := r.eventLists.Get(r.cfg.Now(), poll.CacheTTL, func() [][]fleet.Event {
@@ -288,11 +243,8 @@ func (r *Reporter) Events(ctx context.Context) []fleet.Event {
 // listLocalEvents returns the events that this node has observed.
 func (r *Reporter) listLocalEvents() []fleet.Event {
 	r.describeSelf()
-	return fleet.NonNil(append(r.observer.ListEvents(), r.observer.ListProblemEvents()...))
+	return fleet.NonNil(append(r.Observer.ListEvents(), r.Observer.ListProblemEvents()...))
 }
-
-// Observer returns the Observer of this node.
-func (r *Reporter) Observer() *fleet.Observer { return r.observer }
 
 // followsChange returns Node.FollowsChange for this node. One without a persistent disk learns of the
 // change from the peers that have not restarted yet.

@@ -3,7 +3,6 @@ package report
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
 )
@@ -13,22 +12,24 @@ import (
 func (r *Reporter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.runRefreshLoop(ctx) })
-	wg.Go(func() { r.outageExchange.shareOutages(ctx, r.scanFaults) })
-	wg.Go(func() { r.outageExchange.announceRecoveries(ctx, r.scanTargets) })
+	wg.Go(func() {
+		// Each scan also records the problems that nobody has asked for.
+		r.Finder.Run(ctx, r.briefs.peersAreUp.Load, func() { r.describeSelf() })
+	})
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
 	wg.Go(func() { r.followNeighbour(ctx) })
 	wg.Go(func() { r.runChecks(ctx) })
 	defer wg.Wait()
 
 	// A check waits for silent nodes, so their deaths are recorded apart from it.
-	r.observer.Run(ctx, func() <-chan struct{} {
+	r.Observer.Run(ctx, func() <-chan struct{} {
 		_, checked := r.lastCheck.Get()
 		return checked
 	})
 }
 
 func (r *Reporter) runChecks(ctx context.Context) {
-	check := newChecker(&r.cfg, r.poller, r.local, r.briefs)
+	check := newChecker(&r.cfg, r.poller, r.Local, r.briefs)
 	for ctx.Err() == nil {
 		result, delay := check.checkFleet(ctx)
 		r.lastCheck.Set(result)
@@ -45,26 +46,5 @@ func (r *Reporter) runRefreshLoop(ctx context.Context) {
 		case <-r.refresh:
 			r.Fleet(ctx)
 		}
-	}
-}
-
-// scanTargets frees the unused lists of targets, and updates this node's outages.
-func (r *Reporter) scanTargets() {
-	r.dropInventories(r.cfg.Now())
-	r.local.loadSummary()
-}
-
-// scanFaults is like scanTargets, and also records the problems that nobody has asked for.
-func (r *Reporter) scanFaults() {
-	r.scanTargets()
-	r.describeSelf()
-}
-
-// dropInventories frees the complete lists of targets that have not been used recently.
-func (r *Reporter) dropInventories(now time.Time) {
-	r.table.expire(now)
-	isInventoryDropped := r.local.expire(now)
-	if isInventoryDropped {
-		r.table.dropLists()
 	}
 }

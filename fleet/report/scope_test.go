@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -14,29 +13,10 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
-
-// newWatchingCluster returns nodes with 30 targets. Each watches its 12 successors in a shuffled order
-// and its successor by name, as the membership does in a large cluster.
-func newWatchingCluster(t *testing.T, size int) *testCluster {
-	var names []string
-	for i := range size {
-		names = append(names, fmt.Sprintf("n%03d", i))
-	}
-	w, order := newTestCluster(t, names...), rand.New(rand.NewPCG(1, 2)).Perm(size)
-	for position, i := range order {
-		watched := []string{names[(i+1)%size]}
-		for step := 1; step <= 12; step++ {
-			watched = append(watched, names[order[(position+step)%size]])
-		}
-		w.nodes[names[i]].cfg.Watched = func() []string { return watched }
-		w.nodes[names[i]].applyConfig()
-	}
-	w.setTargets(func(string) []string { return newAddresses(30) })
-	return w
-}
 
 // A requestCounter counts the requests of one node, by peer.
 type requestCounter struct {
@@ -50,7 +30,7 @@ func countRequests(h *testNode) *requestCounter {
 		c.mu.Lock()
 		c.byPeer[node]++
 		c.mu.Unlock()
-		return h.send(ctx, node, body)
+		return h.Send(ctx, node, body)
 	}
 	h.applyConfig()
 	return c
@@ -74,9 +54,9 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 	f := func(size int, change func(*testCluster)) (requests, peers int) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWatchingCluster(t, size)
-			counter := countRequests(w.nodes["n002"])
+			counter := countRequests(w.Nodes["n002"])
 			change(w)
-			defer w.run()()
+			defer w.Run()()
 			time.Sleep(6100 * time.Millisecond)
 			requests, peers = counter.measure()
 			t.Logf("%d nodes: %d requests to %d peers in 30 s", size, requests, peers)
@@ -88,15 +68,15 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 		t.Errorf("a node of 16 polls %d peers", peers)
 	}
 	watchAll := func(w *testCluster) {
-		w.nodes["n002"].cfg.Watched = nil
-		w.nodes["n002"].applyConfig()
+		w.Nodes["n002"].cfg.Watched = nil
+		w.Nodes["n002"].applyConfig()
 	}
 	if _, peers := f(pickLargeSize(t), watchAll); peers != pickLargeSize(t)-1 {
 		t.Errorf("a node without Config.Watched polls %d peers", peers)
 	}
 	for name, change := range map[string]func(*testCluster){
 		"all respond":   func(*testCluster) {},
-		"one is silent": func(w *testCluster) { w.nodes["n003"].stopped.Store(true) },
+		"one is silent": func(w *testCluster) { w.Nodes["n003"].Stopped.Store(true) },
 	} {
 		if requests, peers := f(pickLargeSize(t), change); requests > limit || peers > 13 {
 			t.Errorf("%s: a node of a large cluster sends %d requests to %d peers, and one of 16 sends %d", name, requests, peers, limit)
@@ -106,20 +86,20 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 
 // waitForAll fails unless cond becomes true for all nodes within limit.
 func (tc *testCluster) waitForAll(limit time.Duration, what string, cond func(node string) bool) {
-	tc.t.Helper()
-	took := waitFor(tc.t, limit, what, func() bool {
-		return !slices.ContainsFunc(tc.names, func(node string) bool { return !cond(node) })
+	tc.T.Helper()
+	took := waitFor(tc.T, limit, what, func() bool {
+		return !slices.ContainsFunc(tc.Names, func(node string) bool { return !cond(node) })
 	})
-	tc.t.Logf("%s: %s", what, took)
+	tc.T.Logf("%s: %s", what, took)
 }
 
 func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, pickLargeSize(t))
-		counter, outlier := countRequests(w.nodes["n002"]), w.nodes["n030"]
-		defer w.run()()
+		counter, outlier := countRequests(w.Nodes["n002"]), w.Nodes["n030"]
+		defer w.Run()()
 		time.Sleep(3 * time.Second)
-		outlier.setTargets(newAddresses(10)...)
+		outlier.SetTargets(fleettest.NewAddresses(10)...)
 		w.waitForAll(w.findDetectionLimit(), "different targets", func(node string) bool {
 			return slices.Equal(w.coverage(node).Disagree, []string{"n030"})
 		})
@@ -127,25 +107,25 @@ func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 			t.Errorf("a difference makes a node poll %d peers", peers)
 		}
 		for _, node := range []string{"n000", "n002", "n030"} {
-			if got := w.nodes[node].Fleet(t.Context()).Coverage[0].Disagree; !slices.Equal(got, []string{"n030"}) {
+			if got := w.Nodes[node].Fleet(t.Context()).Coverage[0].Disagree; !slices.Equal(got, []string{"n030"}) {
 				t.Errorf("the first status of %s names %v", node, got)
 			}
 		}
 
-		outlier.setTargets(newAddresses(30)...)
+		outlier.SetTargets(fleettest.NewAddresses(30)...)
 		w.waitForAll(maxCheckInterval, "equal targets", func(node string) bool { return len(w.coverage(node).Disagree) == 0 })
 		time.Sleep(maxCheckInterval)
 		if _, peers := counter.measure(); peers > 13 {
 			t.Errorf("a node still polls %d peers", peers)
 		}
-		outlier.mu.Lock()
-		outlier.config = "other"
-		outlier.mu.Unlock()
+		outlier.Mu.Lock()
+		outlier.Hash = "other"
+		outlier.Mu.Unlock()
 		w.waitForAll(driftGracePeriod+w.findDetectionLimit(), "different configuration", func(node string) bool {
 			drift := w.findCheck(node).drift
 			return len(drift) == 1 && slices.Equal(drift[0].Nodes, []string{"n030"})
 		})
-		if drift := w.nodes["n002"].Fleet(t.Context()).Drift; len(drift) != 1 {
+		if drift := w.Nodes["n002"].Fleet(t.Context()).Drift; len(drift) != 1 {
 			t.Errorf("the status has the drift %v", drift)
 		}
 	})
@@ -155,16 +135,16 @@ func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 40)
-		counter, behind := countRequests(w.nodes["n002"]), w.nodes["n001"].cfg.View
+		counter, behind := countRequests(w.Nodes["n002"]), w.Nodes["n001"].cfg.View
 		old := behind.Load()
-		defer w.run()()
+		defer w.Run()()
 		var changes sync.WaitGroup
 		defer changes.Wait()
 		changes.Go(func() {
 			for range 90 {
 				time.Sleep(time.Second)
 				until := time.Now().Add(time.Hour)
-				w.changeMember("n020", func(*fleet.Peer) {}, func(m *owner.Member) { m.Until = until })
+				w.ChangeMember("n020", func(*fleet.Peer) {}, func(m *owner.Member) { m.Until = until })
 				behind.Set(old)
 			}
 		})
@@ -172,7 +152,7 @@ func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 		if _, peers := counter.measure(); peers > 13 {
 			t.Errorf("a node polls %d peers", peers)
 		}
-		w.nodes["n030"].setTargets(newAddresses(10)...)
+		w.Nodes["n030"].SetTargets(fleettest.NewAddresses(10)...)
 		w.waitForAll(w.findDetectionLimit(), "different targets", func(node string) bool {
 			return slices.Equal(w.coverage(node).Disagree, []string{"n030"})
 		})
@@ -181,7 +161,7 @@ func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
 
 // findDetectionLimit returns the time in which a difference is reported.
 func (tc *testCluster) findDetectionLimit() time.Duration {
-	if len(tc.names) > fleet.MaxSmallPeers+1 {
+	if len(tc.Names) > fleet.MaxSmallPeers+1 {
 		return surveyInterval + 3*interval
 	}
 	return 3 * interval
@@ -190,15 +170,15 @@ func (tc *testCluster) findDetectionLimit() time.Duration {
 func TestANodeThatIsAskedStandsInForASurveyorWithoutAResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 20)
-		h := w.nodes["n002"]
+		h := w.Nodes["n002"]
 		h.cfg.Ask = func(ctx context.Context, node string, body []byte) ([]byte, error) {
-			response, err := h.send(ctx, node, body)
+			response, err := h.Send(ctx, node, body)
 			return bytes.ReplaceAll(response, []byte(`"coverage"`), []byte(`"unknown"`)), err
 		}
 		h.applyConfig()
 
-		w.nodes["n010"].setTargets(newAddresses(10)...)
-		defer w.run()()
+		w.Nodes["n010"].SetTargets(fleettest.NewAddresses(10)...)
+		defer w.Run()()
 		time.Sleep(time.Second)
 
 		h.Fleet(t.Context())
@@ -212,16 +192,16 @@ func TestANodeThatIsAskedStandsInForASurveyorWithoutAResult(t *testing.T) {
 func TestLocalTargetsAreCountedWithoutPollingAllPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 40)
-		for _, h := range w.nodes {
-			h.clustered = false
-			h.setTargets()
+		for _, h := range w.Nodes {
+			h.IsClustered = false
+			h.SetTargets()
 		}
-		counter := countRequests(w.nodes["n002"])
-		defer w.run()()
+		counter := countRequests(w.Nodes["n002"])
+		defer w.Run()()
 		for _, count := range []int{9, 2} {
-			w.nodes["n030"].setTargets(newAddresses(count)...)
+			w.Nodes["n030"].SetTargets(fleettest.NewAddresses(count)...)
 			w.waitForAll((maxHops+2)*maxCheckInterval, "count", func(node string) bool {
-				coverage := w.nodes[node].lastCheck.Load().coverage
+				coverage := w.Nodes[node].lastCheck.Load().coverage
 				return len(coverage) == 1 && coverage[0].Targets == count
 			})
 		}
@@ -235,22 +215,22 @@ func TestLocalTargetsAreCountedWithoutPollingAllPeers(t *testing.T) {
 func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchingCluster(t, 40)
-		w.setTargets(func(string) []string { return newAddresses(200) })
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(200) })
 		began := time.Now()
 		failAll := func() {
-			for _, h := range w.nodes {
-				h.scrape(200)
-				h.local.loadSummary()
+			for _, h := range w.Nodes {
+				h.Scrape(200)
+				h.Local.AddTo(new(fleet.Node))
 			}
 		}
 		time.Sleep(time.Second)
 		failAll()
-		defer w.run()()
+		defer w.Run()()
 		time.Sleep(2 * outagePollInterval)
 		for _, name := range []string{"n010", "n020"} {
 			died := time.Now()
-			w.nodes[name].stopped.Store(true)
-			w.changeMember(name, func(p *fleet.Peer) {
+			w.Nodes[name].Stopped.Store(true)
+			w.ChangeMember(name, func(p *fleet.Peer) {
 				p.Down = true
 				p.Gone = true
 				p.DownAt = died
@@ -259,7 +239,7 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 			failAll()
 		}
 		time.Sleep(2 * outagePollInterval)
-		page, err := w.nodes["n000"].Targets(t.Context(), fleet.TargetQuery{Health: status.Down, Limit: 200})
+		page, err := w.Nodes["n000"].Targets(t.Context(), fleet.TargetQuery{Health: status.Down, Limit: 200})
 		if err != nil || len(page.Targets) != 200 {
 			t.Fatalf("%d targets are down: %v", len(page.Targets), err)
 		}
@@ -299,8 +279,8 @@ func TestSlowPeersArePolledLessOften(t *testing.T) {
 	f := func(latency time.Duration) (requests int) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWatchingCluster(t, 5)
-			counter := countRequests(w.nodes["n002"])
-			h := w.nodes["n002"]
+			counter := countRequests(w.Nodes["n002"])
+			h := w.Nodes["n002"]
 			ask := h.cfg.Ask
 			h.cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
 				time.Sleep(latency)
@@ -308,7 +288,7 @@ func TestSlowPeersArePolledLessOften(t *testing.T) {
 			}
 			h.applyConfig()
 
-			defer w.run()()
+			defer w.Run()()
 			time.Sleep(6100 * time.Millisecond)
 			requests, _ = counter.measure()
 		})

@@ -146,12 +146,13 @@ func (s *copyStore) list() []historyCopy {
 
 // listDeparted returns the latest copies from processes that are not among the live peers.
 func (s *copyStore) listDeparted(live []fleet.Peer) []historyCopy {
-	isAlive := map[incarnation]bool{}
+	type process struct{ name, instance string }
+	isAlive := map[process]bool{}
 	for _, p := range live {
-		isAlive[incarnation{p.Name, p.Instance}] = !p.Down
+		isAlive[process{p.Name, p.Instance}] = !p.Down
 	}
 
-	departed := slices.DeleteFunc(s.list(), func(c historyCopy) bool { return isAlive[incarnation{c.Node, c.instance}] })
+	departed := slices.DeleteFunc(s.list(), func(c historyCopy) bool { return isAlive[process{c.Node, c.instance}] })
 	return departed[:min(len(departed), maxDepartedCopies)]
 }
 

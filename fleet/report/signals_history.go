@@ -67,7 +67,7 @@ type clusterSize struct {
 // listClusterSizes returns the size of the cluster in each interval for which this node has a history,
 // and in which it served.
 func (r *Reporter) listClusterSizes(end time.Time) (list []clusterSize) {
-	view := r.observer.HistoryView()
+	view := r.Observer.HistoryView()
 	for _, i := range accounting.ListIntervals(end) {
 		saved := slices.IndexFunc(r.earlier.Sizes, func(s clusterSize) bool { return s.At == i.At.Unix() })
 		serving := listServing(view, i)

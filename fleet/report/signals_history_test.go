@@ -26,20 +26,21 @@ func (c steadyCluster) restart(name string, history []byte) {
 	ledger.SetRole(accounting.RoleSource)
 	c.ledgers[name] = ledger
 
-	n := c.nodes[name]
+	n := c.Nodes[name]
 	cfg := n.cfg
 	cfg.Registry = nil
-	cfg.View = n.view
+	cfg.View = n.View
 	cfg.History = history
 	cfg.Balances = func(q accounting.Query) []accounting.Balance {
 		return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
 	}
 
 	n.Reporter = New(cfg)
+	n.OnRequest = n.Answer
 
 	// The Observer records the View once.
-	ctx, cancel := context.WithCancel(c.t.Context())
-	n.observer.Run(ctx, func() <-chan struct{} {
+	ctx, cancel := context.WithCancel(c.T.Context())
+	n.Observer.Run(ctx, func() <-chan struct{} {
 		cancel()
 		return nil
 	})
@@ -67,7 +68,7 @@ func TestHistorySurvivesRestarts(t *testing.T) {
 
 			for _, node := range []string{"a", "b", "a"} {
 				c.readFor(95 * time.Second)
-				saved, err := c.nodes[node].EncodeHistory()
+				saved, err := c.Nodes[node].EncodeHistory()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -78,7 +79,7 @@ func TestHistorySurvivesRestarts(t *testing.T) {
 			}
 			c.readFor(2 * time.Minute)
 
-			points := c.nodes["a"].Signals(t.Context()).Signals[0].History
+			points := c.Nodes["a"].Signals(t.Context()).Signals[0].History
 			first, last := points[0], points[len(points)-1]
 			if last.At.Sub(first.At) < 25*time.Minute || first.Missing != wantMissing || last.Missing != 0 {
 				t.Errorf("%s: the history is from %+v to %+v", name, first, last)
@@ -104,13 +105,13 @@ func TestRatesOfANewProcess(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := steadyCluster{newTestCluster(t, "a", "b"), map[string]*accounting.Ledger{}}
 			view := owner.NewView(owner.Member{Name: "a", From: time.Now()}, owner.Member{Name: "b"})
-			for _, node := range c.names {
-				c.nodes[node].view = cell.New(view)
+			for _, node := range c.Names {
+				c.Nodes[node].View = cell.New(view)
 				c.restart(node, nil)
 			}
 			c.readFor(before)
 
-			saved, err := c.nodes["b"].EncodeHistory()
+			saved, err := c.Nodes["b"].EncodeHistory()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -123,8 +124,8 @@ func TestRatesOfANewProcess(t *testing.T) {
 			}
 			c.readFor(5 * time.Second)
 
-			for _, node := range c.names {
-				got := c.nodes[node].Signals(t.Context()).Signals[0].Rates.In
+			for _, node := range c.Names {
+				got := c.Nodes[node].Signals(t.Context()).Signals[0].Rates.In
 				if math.Abs(got-want) > 0.01 {
 					t.Errorf("%s: %s reports %g lines/s; want %g", name, node, got, want)
 				}
@@ -154,20 +155,20 @@ func TestNodeThatRestartsInAnIntervalCountsOnce(t *testing.T) {
 
 // checkHistory checks that a node reports a rate for each of the first ten minutes after start.
 func (c steadyCluster) checkHistory(node string, start time.Time, want float64) {
-	c.t.Helper()
+	c.T.Helper()
 	var covered time.Duration
-	for _, p := range c.nodes[node].Signals(c.t.Context()).Signals[0].History {
+	for _, p := range c.Nodes[node].Signals(c.T.Context()).Signals[0].History {
 		if p.At.Sub(start) > 10*time.Minute {
 			break
 		}
 
 		covered += p.Window
 		if math.Abs(p.In-want) > 1e-9 || p.Missing != 0 {
-			c.t.Errorf("%s reports %+v; want %g lines/s", node, p, want)
+			c.T.Errorf("%s reports %+v; want %g lines/s", node, p, want)
 		}
 	}
 	if covered != 10*time.Minute {
-		c.t.Errorf("the history of %s covers %s", node, covered)
+		c.T.Errorf("the history of %s covers %s", node, covered)
 	}
 }
 
@@ -176,35 +177,35 @@ func TestCrashDoesNotRewriteTheHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		c := steadyCluster{newTestCluster(t, "a", "b", "c"), map[string]*accounting.Ledger{}}
-		for _, node := range c.names {
+		for _, node := range c.Names {
 			c.restart(node, nil)
 		}
 
 		ctx, cancel := context.WithCancel(t.Context())
 		var followers sync.WaitGroup
-		for _, n := range c.nodes {
+		for _, n := range c.Nodes {
 			followers.Go(func() { n.followNeighbour(ctx) })
 		}
 		c.readFor(10*time.Minute + 40*time.Second)
 		cancel()
 		followers.Wait()
 
-		for _, n := range c.nodes {
-			n.peers[2].Gone = true
+		for _, n := range c.Nodes {
+			n.Peers[2].Gone = true
 		}
 		c.readFor(time.Minute)
 		c.checkHistory("a", start, 30)
 		c.checkHistory("b", start, 30)
 
 		// The copy survives a restart of b, and c returns without its disk.
-		saved, err := c.nodes["b"].EncodeHistory()
+		saved, err := c.Nodes["b"].EncodeHistory()
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.restart("b", saved)
 		c.restart("c", nil)
 		c.readFor(10 * time.Minute)
-		for _, node := range c.names {
+		for _, node := range c.Names {
 			c.checkHistory(node, start, 30)
 		}
 	})
@@ -217,7 +218,7 @@ func TestSingleNodeKeepsItsHistoryAfterACrash(t *testing.T) {
 		c.restart("a", nil)
 		c.readFor(10*time.Minute + 10*time.Second)
 
-		checkpoint, err := c.nodes["a"].EncodeCheckpoint()
+		checkpoint, err := c.Nodes["a"].EncodeCheckpoint()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -226,3 +227,5 @@ func TestSingleNodeKeepsItsHistoryAfterACrash(t *testing.T) {
 		c.checkHistory("a", start, 10)
 	})
 }
+
+func at(seconds int) time.Time { return time.Date(2026, 1, 1, 12, 0, seconds, 0, time.UTC) }

@@ -15,15 +15,15 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 		tc := newTestCluster(t, "a", "b", "c", "d")
 		ledger := accounting.NewLedger()
 		ledger.SetRole(accounting.RoleSource)
-		for _, n := range tc.nodes {
+		for _, n := range tc.Nodes {
 			n.cfg.Balances = func(q accounting.Query) []accounting.Balance {
 				return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
 			}
 			n.applyConfig()
 		}
-		tc.nodes["d"].stopped.Store(true)
+		tc.Nodes["d"].Stopped.Store(true)
 
-		asked := tc.nodes["a"]
+		asked := tc.Nodes["a"]
 		for range 2 * time.Hour / accounting.RecordEvery {
 			time.Sleep(accounting.RecordEvery)
 			ledger.AddForwarded(accounting.Lines, 50, nil)
@@ -52,7 +52,7 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 }
 
 func TestAbandonedItemsCountAsQueued(t *testing.T) {
-	n := newTestCluster(t, "a").nodes["a"]
+	n := newTestCluster(t, "a").Nodes["a"]
 	n.cfg.Abandoned = func() []status.AbandonedQueue { return []status.AbandonedQueue{{Unit: "lines", Items: 7}} }
 	n.applyConfig()
 

@@ -44,8 +44,8 @@ func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volu
 // surveySeries returns this node's response to q.
 func (m *volumeMeter) surveySeries(q volume.SurveyQuery) (sum volume.Survey) {
 	var targets []status.Target
-	if m.cfg.Targets != nil && len(q.Removals) == 0 {
-		targets = m.cfg.Targets()
+	if m.cfg.Targets.List != nil && len(q.Removals) == 0 {
+		targets = m.cfg.Targets.List()
 	}
 	if q.Schedules {
 		return volume.Survey{Schedules: listSchedules(targets)}

@@ -14,18 +14,18 @@ func TestScrapesOfAPeerThatWasCutOffAreNotSkipped(t *testing.T) {
 	f := func(name string, returns func(*fleet.Peer), ownSkips int64, wantProblem bool) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a", "b")
-			a := w.nodes["a"]
-			a.cfg.TargetSummary = func() []status.TargetSummary {
-				return []status.TargetSummary{{SlotsMissed: a.describe().Load.SlotsMissed}}
+			a := w.Nodes["a"]
+			a.cfg.Targets.TargetSummary = func() []status.TargetSummary {
+				return []status.TargetSummary{{SlotsMissed: a.Describe().Load.SlotsMissed}}
 			}
 			a.applyConfig()
-			defer w.run()()
+			defer w.Run()()
 
 			step := func(change func(*fleet.Peer), missed int64) {
-				a.mu.Lock()
-				change(&a.peers[1])
-				a.node.Load.SlotsMissed += missed
-				a.mu.Unlock()
+				a.Mu.Lock()
+				change(&a.Peers[1])
+				a.Status.Load.SlotsMissed += missed
+				a.Mu.Unlock()
 				time.Sleep(16 * time.Second)
 			}
 			hasProblem := func() bool {

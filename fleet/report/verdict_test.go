@@ -13,51 +13,15 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
 	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// scrape simulates a scrape of the node's owned targets. The first n of all targets fail.
-func (tn *testNode) scrape(n int) {
-	tn.mu.Lock()
-	defer tn.mu.Unlock()
-	for i := range tn.targets {
-		t := &tn.targets[i]
-		if !isOwnedBy(t, tn.view.Load(), tn.name, time.Now()) {
-			continue
-		}
-		t.Health, t.Scrape = status.Up, status.Scrape{Slot: time.Now(), At: time.Now(), Duration: time.Millisecond}
-		if i < n {
-			t.Health, t.Err = status.Down, "connection refused"
-			t.Cause = t.Err
-		}
-	}
-}
-
-// An outage starts with the first failure after the last success.
-func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
-	now := time.Now()
-	f := func(errs string, want int) {
-		t.Helper()
-		var list []status.Scrape
-		for i, e := range errs {
-			list = append(list, status.Scrape{At: now.Add(time.Duration(i) * time.Second), Err: strings.Trim(string(e), ".")})
-		}
-		got := firstFailure(list)
-		if (want < 0 && !got.IsZero()) || (want >= 0 && !got.Equal(now.Add(time.Duration(want)*time.Second))) {
-			t.Errorf("%q: %s; want %d", errs, got, want)
-		}
-	}
-	f("", -1)
-	f("x.", -1)
-	f("x.xx", 2)
-	f("xxx", 0)
-}
-
 // problemsOf returns the problems that a node reports after its cache has expired.
 func (tc *testCluster) problemsOf(node string) []fleet.Problem {
 	time.Sleep(poll.CacheTTL + time.Millisecond)
-	list := tc.nodes[node].Fleet(tc.t.Context()).Problems
+	list := tc.Nodes[node].Fleet(tc.T.Context()).Problems
 	for i := range list {
 		list[i].Since = list[i].Since.UTC()
 	}
@@ -69,30 +33,30 @@ func (tc *testCluster) problemsOf(node string) []fleet.Problem {
 func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(59) })
-		stop := w.run()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(59) })
+		stop := w.Run()
 		defer stop()
 		began := time.Now()
 		check := func(want ...fleet.Problem) {
 			t.Helper()
-			for _, h := range w.nodes {
-				if h.stopped.Load() {
+			for _, h := range w.Nodes {
+				if h.Stopped.Load() {
 					continue
 				}
-				if got := w.problemsOf(h.name); !slices.Equal(got, want) {
-					t.Errorf("%s reports %+v; want %+v", h.name, got, want)
+				if got := w.problemsOf(h.Name); !slices.Equal(got, want) {
+					t.Errorf("%s reports %+v; want %+v", h.Name, got, want)
 				}
 			}
 		}
 		check()
-		for _, h := range w.nodes {
-			h.mu.Lock()
-			h.pastScrapes = []status.Scrape{{At: began.Add(-interval)}, {At: began, Err: "connection refused"}}
-			h.mu.Unlock()
+		for _, h := range w.Nodes {
+			h.Mu.Lock()
+			h.PastScrapes = []status.Scrape{{At: began.Add(-interval)}, {At: began, Err: "connection refused"}}
+			h.Mu.Unlock()
 		}
 		for range 10 {
-			for _, h := range w.nodes {
-				h.scrape(11)
+			for _, h := range w.Nodes {
+				h.Scrape(11)
 			}
 			time.Sleep(interval)
 		}
@@ -105,8 +69,8 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		check(down)
 
 		died := time.Now()
-		w.nodes["b"].stopped.Store(true)
-		w.changeMember("b", func(p *fleet.Peer) {
+		w.Nodes["b"].Stopped.Store(true)
+		w.ChangeMember("b", func(p *fleet.Peer) {
 			p.Down = true
 			p.Gone = true
 			p.DownAt = died
@@ -119,10 +83,10 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		}
 		down.Nodes = fleet.NewNodeSet("a", "c")
 		check(missing, down)
-		w.nodes["a"].scrape(11)
-		w.nodes["c"].scrape(11)
+		w.Nodes["a"].Scrape(11)
+		w.Nodes["c"].Scrape(11)
 		time.Sleep(2 * time.Second)
-		page, err := w.nodes["a"].Targets(t.Context(), fleet.TargetQuery{Health: status.Down})
+		page, err := w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{Health: status.Down})
 		if err != nil || page.Matched != 11 {
 			t.Fatalf("%d targets down, %v", page.Matched, err)
 		}
@@ -131,8 +95,8 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 				t.Errorf("%s of %s is down since %s; want %s", p.URL, p.Owner, p.DownSince, began)
 			}
 		}
-		w.nodes["a"].scrape(0)
-		w.nodes["c"].scrape(0)
+		w.Nodes["a"].Scrape(0)
+		w.Nodes["c"].Scrape(0)
 		check(missing)
 		time.Sleep(time.Until(died.Add(90 * time.Second)))
 		check(missing)
@@ -148,15 +112,15 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a")
-			stop := w.run()
+			stop := w.Run()
 			defer stop()
-			a, since := w.nodes["a"], time.Now()
+			a, since := w.Nodes["a"], time.Now()
 			set := func() {
 				e := status.Endpoint{Component: "prometheus.remote_write.x", URL: "http://r/push"}
 				fail(&e, since)
-				a.mu.Lock()
-				defer a.mu.Unlock()
-				a.node.Queues = []status.Endpoint{e}
+				a.Mu.Lock()
+				defer a.Mu.Unlock()
+				a.Status.Queues = []status.Endpoint{e}
 			}
 			for time.Since(since) < 15*time.Second {
 				set()
@@ -192,10 +156,10 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, "a")
-			w.setTargets(func(string) []string { return newAddresses(2) })
-			a := w.nodes["a"]
-			gap := a.targets[0].Key
-			a.cfg.Scrapes = func(_ string, key owner.Key) (list []status.Scrape) {
+			w.SetTargets(func(string) []string { return fleettest.NewAddresses(2) })
+			a := w.Nodes["a"]
+			gap := a.Listed[0].Key
+			a.cfg.Targets.Scrapes = func(_ string, key owner.Key) (list []status.Scrape) {
 				slot := time.Now().Add(-10 * interval)
 				for i := range 10 {
 					slot = owner.NextSlot(key, interval, slot)
@@ -206,15 +170,15 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 				return list
 			}
 			a.applyConfig()
-			stop := w.run()
+			stop := w.Run()
 			defer stop()
 			time.Sleep(50 * time.Second) // skipped scrapes are sampled every minute
-			a.mu.Lock()
-			a.node.Load.SlotsMissed = skipped
-			a.mu.Unlock()
+			a.Mu.Lock()
+			a.Status.Load.SlotsMissed = skipped
+			a.Mu.Unlock()
 			for range 6 {
 				time.Sleep(interval)
-				a.scrape(0)
+				a.Scrape(0)
 			}
 			events := a.Events(t.Context())
 			if last := events[len(events)-1]; last.Kind != fleet.EventSkipped || !strings.HasSuffix(last.Text, "of http://10.0.0.0:9100/metrics") {
@@ -235,18 +199,18 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 func TestFailingReceiverIsOneProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
-		stop := w.run()
+		stop := w.Run()
 		defer stop()
 		for i, name := range []string{"a", "b"} {
-			h := w.nodes[name]
-			h.mu.Lock()
+			h := w.Nodes[name]
+			h.Mu.Lock()
 			since := time.Now().Add(time.Duration(-10-i) * time.Second)
-			h.node.Queues = []status.Endpoint{{Component: "prometheus.remote_write.x", URL: "http://r/push", FailingSince: since, Err: "404 Not Found"}}
-			h.node.Conditions = []condition.Condition{
+			h.Status.Queues = []status.Endpoint{{Component: "prometheus.remote_write.x", URL: "http://r/push", FailingSince: since, Err: "404 Not Found"}}
+			h.Status.Conditions = []condition.Condition{
 				{Code: condition.WriterBlocked, Component: "prometheus.remote_write.x", Detail: "the receiver has accepted no samples"},
 				{Code: condition.ComponentUnhealthy, Component: "prometheus.remote_write.y", Detail: "cannot write to /data: no space left"},
 			}
-			h.mu.Unlock()
+			h.Mu.Unlock()
 		}
 		var got []string
 		for _, p := range w.problemsOf("a") {
@@ -259,25 +223,13 @@ func TestFailingReceiverIsOneProblem(t *testing.T) {
 	})
 }
 
-// Clustering does not apply to an exporter in the node's own process.
-func TestInProcessExporterPlacementIsExplained(t *testing.T) {
-	f := func(target status.Target, want string) {
-		t.Helper()
-		if got := new(targetTable).explainOwner(&targetRow{Target: target}, &Placement{}); !strings.Contains(got, want) {
-			t.Errorf("%q; want %q", got, want)
-		}
-	}
-	f(status.Target{Own: true}, "belongs to the node's own process")
-	f(status.Target{}, "not clustered: every node scrapes it")
-}
-
 // Each check waits for a node that has stopped responding, so that is when the node is found dead.
 func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		w.setTargets(func(string) []string { return newAddresses(30) })
-		w.nodes["c"].stopped.Store(true)
-		defer w.run()()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		w.Nodes["c"].Stopped.Store(true)
+		defer w.Run()()
 
 		time.Sleep(poll.Timeout / 4)
 		now := time.Now()
@@ -286,11 +238,11 @@ func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 			p.Gone = true
 			p.DownAt = now
 		}
-		w.changeMember("c", markDead, func(m *owner.Member) { m.Until = now })
+		w.ChangeMember("c", markDead, func(m *owner.Member) { m.Until = now })
 		synctest.Wait()
 
 		isDeath := func(p fleet.Problem) bool { return p.Code == condition.NodeGone }
-		if got := w.nodes["a"].Fleet(t.Context()).Problems; !slices.ContainsFunc(got, isDeath) {
+		if got := w.Nodes["a"].Fleet(t.Context()).Problems; !slices.ContainsFunc(got, isDeath) {
 			t.Errorf("the problems are %+v", got)
 		}
 	})
@@ -299,20 +251,20 @@ func TestDeathDuringACheckIsAProblemAtOnce(t *testing.T) {
 func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
-		stop := w.run()
+		stop := w.Run()
 		defer stop()
 		report := func(node string) {
-			for _, h := range w.nodes {
-				h.mu.Lock()
-				h.node.Queues = []status.Endpoint{{
+			for _, h := range w.Nodes {
+				h.Mu.Lock()
+				h.Status.Queues = []status.Endpoint{{
 					Component: "loki.write.x", URL: "http://r/push", Unit: status.Lines,
 					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-time.Minute)}},
 				}}
-				h.mu.Unlock()
+				h.Mu.Unlock()
 			}
 		}
 		report("dead")
-		for name := range w.nodes {
+		for name := range w.Nodes {
 			got := w.problemsOf(name)
 			if len(got) != 1 || got[0].About != fleet.AboutDelivery || !got[0].IsOfLogs() ||
 				!strings.HasPrefix(got[0].Text, "node dead last reported a backlog of 1,200 lines for http://r/push (loki.write.x) at ") {
@@ -330,7 +282,7 @@ func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
-		stop := w.run()
+		stop := w.Run()
 		defer stop()
 		for name, e := range map[string]status.Endpoint{
 			"a": {WaitsFor: "d", Lag: time.Minute}, "b": {WaitsFor: "d", Lag: time.Hour}, "c": {Via: "a"},
@@ -338,11 +290,11 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 			e.Component = "w"
 			e.URL = "U"
 			e.FailingSince = time.Now().Add(-time.Minute)
-			h := w.nodes[name]
-			h.mu.Lock()
-			h.node.Queues = []status.Endpoint{e}
-			h.node.Conditions = []condition.Condition{{Code: condition.WriterBlocked, Component: "w", Detail: "the receiver has accepted no samples"}}
-			h.mu.Unlock()
+			h := w.Nodes[name]
+			h.Mu.Lock()
+			h.Status.Queues = []status.Endpoint{e}
+			h.Status.Conditions = []condition.Condition{{Code: condition.WriterBlocked, Component: "w", Detail: "the receiver has accepted no samples"}}
+			h.Mu.Unlock()
 		}
 		since := time.Now().Add(-time.Minute).UTC()
 		want := []fleet.Problem{{
@@ -365,9 +317,9 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
-		a := w.nodes["a"]
-		a.node.Started = time.Now()
-		defer w.run()()
+		a := w.Nodes["a"]
+		a.Status.Started = time.Now()
+		defer w.Run()()
 
 		f := func(r *Reporter, want bool) {
 			t.Helper()
@@ -377,9 +329,9 @@ func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
 			}
 		}
 		configure := func(n *testNode) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.config = "next"
+			n.Mu.Lock()
+			defer n.Mu.Unlock()
+			n.Hash = "next"
 		}
 
 		cfg := a.cfg
@@ -390,7 +342,7 @@ func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
 
 		configure(a)
 		f(New(cfg), true)
-		configure(w.nodes["b"])
+		configure(w.Nodes["b"])
 		f(a.Reporter, true)
 
 		time.Sleep(maxRollout)
@@ -401,19 +353,19 @@ func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
 func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c", "d", "e")
-		w.setTargets(func(string) []string { return newAddresses(30) })
-		defer w.run()()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		defer w.Run()()
 
-		for _, name := range w.names[:4] {
-			n := w.nodes[name]
-			n.mu.Lock()
-			n.config = "next"
-			n.mu.Unlock()
-			n.setTargets(newAddresses(40)...)
+		for _, name := range w.Names[:4] {
+			n := w.Nodes[name]
+			n.Mu.Lock()
+			n.Hash = "next"
+			n.Mu.Unlock()
+			n.SetTargets(fleettest.NewAddresses(40)...)
 
 			for range 45 {
 				time.Sleep(poll.CacheTTL)
-				if f := w.nodes["e"].Fleet(t.Context()); len(f.Problems) > 0 || len(f.Drift) > 0 {
+				if f := w.Nodes["e"].Fleet(t.Context()); len(f.Problems) > 0 || len(f.Drift) > 0 {
 					t.Fatalf("after %s: %q with the drift %+v", name, f.Verdict, f.Drift)
 				}
 			}
@@ -432,13 +384,13 @@ func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {
 func TestLeaveAfterAnOutageIsNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
-		w.setTargets(func(string) []string { return newAddresses(20) })
-		defer w.run()()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(20) })
+		defer w.Run()()
 
 		scrape := func(down int) {
 			time.Sleep(time.Second)
-			w.nodes["a"].scrape(down)
-			w.nodes["b"].scrape(down)
+			w.Nodes["a"].Scrape(down)
+			w.Nodes["b"].Scrape(down)
 		}
 		for range 2*outagePollInterval/time.Second + 1 {
 			scrape(20)
@@ -447,15 +399,15 @@ func TestLeaveAfterAnOutageIsNoProblem(t *testing.T) {
 		time.Sleep(2 * poll.CacheTTL)
 
 		until := time.Now().Add(5 * time.Second)
-		w.changeMember("b", func(p *fleet.Peer) { p.Until = until }, func(m *owner.Member) { m.Until = until })
+		w.ChangeMember("b", func(p *fleet.Peer) { p.Until = until }, func(m *owner.Member) { m.Until = until })
 		for time.Now().Before(until) {
-			if got := w.nodes["a"].Node().Load.Failing; got > 0 {
+			if got := w.Nodes["a"].Node().Load.Failing; got > 0 {
 				t.Fatalf("%d targets fail %s before the leave", got, time.Until(until))
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 
-		w.nodes["b"].stopped.Store(true)
+		w.Nodes["b"].Stopped.Store(true)
 		if got := w.problemsOf("a"); len(got) > 0 {
 			t.Errorf("got %+v", got)
 		}
@@ -465,9 +417,9 @@ func TestLeaveAfterAnOutageIsNoProblem(t *testing.T) {
 func TestHealthyFleetHasEmptyListsInJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
-		defer w.run()()
+		defer w.Run()()
 
-		text, _ := json.Marshal(w.nodes["a"].Fleet(t.Context()))
+		text, _ := json.Marshal(w.Nodes["a"].Fleet(t.Context()))
 		for _, null := range regexp.MustCompile(`"(\w+)":null`).FindAllStringSubmatch(string(text), -1) {
 			if null[1] != "files" && null[1] != "components" { // maps that Config.Describe provides
 				t.Errorf("%s is null", null[1])

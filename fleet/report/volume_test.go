@@ -18,7 +18,7 @@ import (
 func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "failing")
-		for name, node := range w.nodes {
+		for name, node := range w.Nodes {
 			table := wire.NewTable(1)
 			for i := range 20 {
 				table.Resolve([]labels.Labels{labels.FromStrings("__name__", "a_total", "pod", name, "code", fmt.Sprint(i))}, nil)
@@ -29,14 +29,14 @@ func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 			node.applyConfig()
 		}
 
-		a := w.nodes["a"]
+		a := w.Nodes["a"]
 		a.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
 			var req poll.Request
 			_ = json.Unmarshal(body, &req)
 			if peer == "failing" && req.Want != poll.WantVolume {
 				body = []byte(`{"want": "unknown"}`)
 			}
-			return a.send(ctx, peer, body)
+			return a.Send(ctx, peer, body)
 		}
 		a.applyConfig()
 

@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/explain"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -64,7 +64,7 @@ func (s *search) searchDiscovery() {
 
 func (s *search) listJobs() (jobs []string) {
 	for _, t := range s.Targets {
-		jobs = append(jobs, report.NameJob(&t))
+		jobs = append(jobs, targets.NameJob(&t))
 	}
 	return jobs
 }

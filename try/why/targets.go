@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/explain"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -79,7 +79,7 @@ func (s *search) selectTargets() []status.Target {
 			continue
 		}
 
-		key := [2]string{report.NameJob(&t), t.Health}
+		key := [2]string{targets.NameJob(&t), t.Health}
 		if replicas[key] == len(rounds) {
 			rounds = append(rounds, nil)
 		}
@@ -157,7 +157,7 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	}
 
 	for _, f := range s.Status.Findings {
-		if f.Kind == accounting.Fails && f.Unit == accounting.Samples && f.Endpoint == report.NameJob(&t) {
+		if f.Kind == accounting.Fails && f.Unit == accounting.Samples && f.Endpoint == targets.NameJob(&t) {
 			i.loss = f.Reason
 			i.mayCollide = f.Component != t.Component
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -26,8 +27,8 @@ var update = flag.Bool("update", false, "rewrite the golden pages")
 // A storedFleet is a Fleet that returns the contents of a file.
 type storedFleet struct {
 	Status fleet.Status     `json:"status"`
-	Found  report.Page      `json:"page"`
-	One    report.Detail    `json:"detail"`
+	Found  targets.Page     `json:"page"`
+	One    targets.Detail   `json:"detail"`
 	Past   []fleet.Event    `json:"events"`
 	Hours  []report.History `json:"histories"`
 	Lines  report.LogPage   `json:"logs"`
@@ -38,14 +39,14 @@ type storedFleet struct {
 func (s *storedFleet) Fleet(context.Context) fleet.Status       { return s.Status }
 func (s *storedFleet) Problems(context.Context) []fleet.Problem { return s.Status.Problems }
 
-func (s *storedFleet) Targets(_ context.Context, q fleet.TargetQuery) (report.Page, error) {
+func (s *storedFleet) Targets(_ context.Context, q fleet.TargetQuery) (targets.Page, error) {
 	s.lastQuery = &q
 	return s.Found, nil
 }
 
-func (s *storedFleet) Detail(_ context.Context, id string, key owner.Key) (report.Detail, error) {
+func (s *storedFleet) Detail(_ context.Context, id string, key owner.Key) (targets.Detail, error) {
 	if s.One.Component != id || s.One.Key != key {
-		return report.Detail{}, &report.UnknownTarget{Component: id, Key: key}
+		return targets.Detail{}, &targets.UnknownTarget{Component: id, Key: key}
 	}
 	return s.One, nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -26,7 +26,7 @@ type targetPage struct {
 	Ways    []relabelTrace  // relabelling in upstream components
 
 	CanTry bool // other nodes can fetch it
-	Trials []report.Trial
+	Trials []targets.Trial
 }
 
 func (u *UI) targetModel(r *http.Request) (any, error) {
@@ -65,7 +65,7 @@ func capitalise(text string) string {
 }
 
 // describeTarget returns the page about a target of the fleet f.
-func describeTarget(d report.Detail, f fleet.Status) targetPage {
+func describeTarget(d targets.Detail, f fleet.Status) targetPage {
 	page := targetPage{
 		Placement: d.Placement,
 		Self:      d.Owner == f.Asked,

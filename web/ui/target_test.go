@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -88,9 +88,9 @@ type tryingFleet struct {
 	tries int
 }
 
-func (f *tryingFleet) Try(context.Context, string, owner.Key) ([]report.Trial, error) {
+func (f *tryingFleet) Try(context.Context, string, owner.Key) ([]targets.Trial, error) {
 	f.tries++
-	return []report.Trial{{Node: "n1", IsOwner: true, Err: "<refused>"}, {Node: "n2", Bytes: 512, Duration: time.Millisecond}}, nil
+	return []targets.Trial{{Node: "n1", IsOwner: true, Err: "<refused>"}, {Node: "n2", Bytes: 512, Duration: time.Millisecond}}, nil
 }
 
 func TestTargetThatIsDownIsTriedOnRequestOnly(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -96,7 +96,7 @@ func targetsQuery(l pageURL) fleet.TargetQuery {
 }
 
 // listTargets builds the page from the query result. The filter options come from f.
-func listTargets(l pageURL, f fleet.Status, found report.Page) targetsPage {
+func listTargets(l pageURL, f fleet.Status, found targets.Page) targetsPage {
 	page := targetsPage{
 		Link:   l,
 		Search: cmp.Or(l.Get("q"), l.Get("l")),
@@ -175,7 +175,7 @@ func countLinks(l pageURL, c fleet.Counts) []countLink {
 
 // A targetRow is a target in a list.
 type targetRow struct {
-	report.Placement
+	targets.Placement
 	Self  bool // this node scrapes it
 	Nodes int  // number of responding nodes
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 const (
@@ -32,7 +32,7 @@ func (g jobGroup) Total() int { return g.Up + g.Down + g.Unknown }
 func (g jobGroup) Percent(n int) string { return formatBarWidth(int64(n), int64(g.Total())) }
 
 // groupByJob sets the jobs of the page. Groups are in the order of their first rows.
-func (p *targetsPage) groupByJob(f fleet.Status, found report.Page) {
+func (p *targetsPage) groupByJob(f fleet.Status, found targets.Page) {
 	newGroup := func(job string) jobGroup {
 		link := p.Link.With("q", "{job="+strconv.Quote(job)+"}", "l", "")
 		return jobGroup{Counts: found.Jobs[job], Name: job, URL: link}
@@ -40,7 +40,7 @@ func (p *targetsPage) groupByJob(f fleet.Status, found report.Page) {
 
 	positions := map[string]int{}
 	for _, t := range found.Targets {
-		job := report.NameJob(&t.Target)
+		job := targets.NameJob(&t.Target)
 		if _, ok := positions[job]; !ok {
 			positions[job] = len(p.Groups)
 			p.Groups = append(p.Groups, newGroup(job))

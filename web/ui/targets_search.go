@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/selector"
@@ -65,13 +65,13 @@ func (u *UI) searchDropped(ctx context.Context, text string) droppedMatches {
 
 // A dropFinder is a Fleet in which other nodes may drop targets that this one does not list.
 type dropFinder interface {
-	FindDroppedByPeers(ctx context.Context, q fleet.DroppedQuery) report.Dropped
+	FindDroppedByPeers(ctx context.Context, q fleet.DroppedQuery) targets.Dropped
 	IsReportedByPeer(before telemetry.Labels) bool
 }
 
 // findDropped returns the dropped targets that match text, up to limit from this node and from each
 // peer, and the total number of matches.
-func (u *UI) findDropped(ctx context.Context, text string, limit int) (found report.Dropped) {
+func (u *UI) findDropped(ctx context.Context, text string, limit int) (found targets.Dropped) {
 	matches := selector.ParseSearch(text)
 	if matches == nil {
 		return found
@@ -101,7 +101,7 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 }
 
 // newDroppedMatches returns the first targets by name.
-func newDroppedMatches(dropped report.Dropped) droppedMatches {
+func newDroppedMatches(dropped targets.Dropped) droppedMatches {
 	found := droppedMatches{Count: dropped.Count}
 	for _, r := range dropped.Targets {
 		found.Rows = append(found.Rows, newRelabelTrace(r))

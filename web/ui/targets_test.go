@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -131,7 +132,7 @@ func manyTargets(b testing.TB, n int, clock *time.Time) *UI {
 	}
 	reporter := report.New(report.Config{
 		Self: "a", View: cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"})),
-		Targets: func() []status.Target { return list }, Now: func() time.Time { return *clock },
+		Targets: targets.Config{List: func() []status.Target { return list }}, Now: func() time.Time { return *clock },
 	})
 	u, _ := loadFixture(b, "whole")
 	u.cfg.Fleet = reporter

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/try/rules"
 	"github.com/divvy-collector/divvy/web/manual"
@@ -46,8 +47,8 @@ type Config struct {
 type Fleet interface {
 	Fleet(ctx context.Context) fleet.Status
 	Problems(ctx context.Context) []fleet.Problem
-	Targets(ctx context.Context, q fleet.TargetQuery) (report.Page, error)
-	Detail(ctx context.Context, component string, key owner.Key) (report.Detail, error)
+	Targets(ctx context.Context, q fleet.TargetQuery) (targets.Page, error)
+	Detail(ctx context.Context, component string, key owner.Key) (targets.Detail, error)
 	Events(ctx context.Context) []fleet.Event
 	Histories(ctx context.Context, node string) ([]report.History, error)
 	Logs(ctx context.Context, q fleet.LogQuery) (report.LogPage, error)
@@ -55,7 +56,7 @@ type Fleet interface {
 
 // A Trier is a Fleet that fetches a target from several nodes on request.
 type Trier interface {
-	Try(ctx context.Context, component string, key owner.Key) ([]report.Trial, error)
+	Try(ctx context.Context, component string, key owner.Key) ([]targets.Trial, error)
 }
 
 // A UI is the http.Handler for all pages and their assets.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/testkit/script"
 )
 
@@ -69,8 +70,8 @@ func TestStoredResponsesMatchTheAPI(t *testing.T) {
 		}
 	}
 	f("status", new(fleet.Status))
-	f("targets", new(report.Page))
-	f("owner", new(report.Page))
+	f("targets", new(targets.Page))
+	f("owner", new(targets.Page))
 	f("coverage", new([]fleet.Coverage))
 	f("events", new([]fleet.Event))
 	f("logs", new(report.LogPage))
@@ -98,7 +99,7 @@ func FuzzResponseIsPrintedOrRejected(f *testing.F) {
 			criteria{}.showStatus(p, observation{resp: resp, fleet: fleet}, "")
 			showCoverage(p, resp, fleet)
 		}
-		var page report.Page
+		var page targets.Page
 		if json.Unmarshal(text, &page) == nil {
 			showTargets(p, resp, page)
 			showOwners(p, resp, "x", page)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -38,7 +38,7 @@ func newOwner(s *session) *cobra.Command {
 				return exitFailed(err)
 			}
 
-			show := func(p printer, resp apiResponse, page report.Page) bool {
+			show := func(p printer, resp apiResponse, page targets.Page) bool {
 				return showOwners(p, resp, status.HidePasswords(args[0]), page)
 			}
 			return fetchAndShow(cmd.Context(), s, apiRequest{path: "owner", params: targetParams(q)}, show)
@@ -71,7 +71,7 @@ func parseTargetArg(q *fleet.TargetQuery, text string) error {
 }
 
 // showOwners shows the owner and the details of each target.
-func showOwners(p printer, resp apiResponse, arg string, page report.Page) (healthy bool) {
+func showOwners(p printer, resp apiResponse, arg string, page targets.Page) (healthy bool) {
 	p.warnSilent(page.Silent)
 	if page.Dropped.Count > 0 {
 		p.showDroppingRules(arg, page.Dropped)
@@ -101,7 +101,7 @@ func showOwners(p printer, resp apiResponse, arg string, page report.Page) (heal
 }
 
 // showDroppingRules shows the rule that drops each target.
-func (p printer) showDroppingRules(arg string, dropped report.Dropped) {
+func (p printer) showDroppingRules(arg string, dropped targets.Dropped) {
 	p.printStyled(bad, "no node scrapes a target %s", arg)
 
 	for _, t := range dropped.Targets {
@@ -122,12 +122,12 @@ func (p printer) showDroppingRules(arg string, dropped report.Dropped) {
 }
 
 // placementKey identifies a target by component and URL.
-func placementKey(pl report.Placement) string { return pl.Component + " " + pl.URL }
+func placementKey(pl targets.Placement) string { return pl.Component + " " + pl.URL }
 
 // groupOwners returns the nodes that scrape each clustered target, by placementKey. There are
 // several if nodes disagree on membership, or if labels that differ between nodes turn one target
 // into several.
-func groupOwners(placements []report.Placement) map[string][]string {
+func groupOwners(placements []targets.Placement) map[string][]string {
 	owners := map[string][]string{}
 	for _, pl := range placements {
 		if !pl.Clustered {
@@ -145,7 +145,7 @@ func groupOwners(placements []report.Placement) map[string][]string {
 }
 
 // showHeadline names the owners of a target, and reports whether there is exactly one.
-func (p printer) showHeadline(pl report.Placement, owners []string) (healthy bool) {
+func (p printer) showHeadline(pl targets.Placement, owners []string) (healthy bool) {
 	switch {
 	case pl.Owner == "":
 		p.printStyled(bad, "%s is scraped by nobody", pl.URL)
@@ -159,7 +159,7 @@ func (p printer) showHeadline(pl report.Placement, owners []string) (healthy boo
 }
 
 // showPlacement shows the details of a target.
-func (p printer) showPlacement(now time.Time, pl report.Placement) {
+func (p printer) showPlacement(now time.Time, pl targets.Placement) {
 	row := func(name, text string) {
 		if text != "" {
 			p.printLine("  %-10s %s", name, text)
@@ -191,7 +191,7 @@ func (p printer) showPlacement(now time.Time, pl report.Placement) {
 
 // describeOwnership returns the owner of a target, the start of its ownership, and the previous
 // owner.
-func describeOwnership(now time.Time, pl report.Placement) string {
+func describeOwnership(now time.Time, pl targets.Placement) string {
 	text := orDash(pl.Owner)
 	if !pl.Since.IsZero() {
 		text += fmt.Sprintf(" since %s, %s", humanize.Stamp(pl.Since), formatAgo(now, pl.Since))

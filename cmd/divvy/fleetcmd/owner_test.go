@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -34,7 +34,7 @@ func TestOwnerNamesTheDroppingRule(t *testing.T) {
 		Before:    labels.FromStrings("__address__", "a:1"),
 		Steps:     []status.Rule{{Rule: "first", Kept: true}, {Rule: "second"}},
 	}
-	page := report.Page{Dropped: report.Dropped{Count: 3, Targets: []status.Relabelling{target}}}
+	page := targets.Page{Dropped: targets.Dropped{Count: 3, Targets: []status.Relabelling{target}}}
 
 	var out strings.Builder
 	if showOwners(printer{w: &out}, apiResponse{}, "a:1", page) {

@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/autoscale"
-	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/simulate"
+	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 // maxTableNodes is the greatest number of nodes that are shown one by one.
@@ -165,7 +165,7 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 
 // fetchTargets returns the clustered targets of the running fleet. Other targets never move.
 func (sc *simulateCommand) fetchTargets(ctx context.Context) ([]simulate.Target, error) {
-	var page report.Page
+	var page targets.Page
 	if _, err := sc.client.getJSON(ctx, apiRequest{path: "targets", params: targetParams(fleet.TargetQuery{})}, &page); err != nil {
 		return nil, fmt.Errorf("%w; or give --targets", err)
 	}

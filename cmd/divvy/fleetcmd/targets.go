@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -100,7 +100,7 @@ func encodeParams(limit int, params map[string]string) url.Values {
 }
 
 // showTargets shows the targets as a table.
-func showTargets(p printer, resp apiResponse, page report.Page) (healthy bool) {
+func showTargets(p printer, resp apiResponse, page targets.Page) (healthy bool) {
 	p.printLine("%s", formatTargetCounts(page))
 	p.warnSilent(page.Silent)
 	if len(page.Targets) == 0 {
@@ -126,7 +126,7 @@ func showTargets(p printer, resp apiResponse, page report.Page) (healthy bool) {
 }
 
 // formatTargetCounts returns the numbers of matching and shown targets.
-func formatTargetCounts(page report.Page) string {
+func formatTargetCounts(page targets.Page) string {
 	text := formatCount(page.Matched, "target")
 	if page.Matched != page.Total {
 		text += " of " + formatNumber(page.Total)
@@ -141,7 +141,7 @@ func formatTargetCounts(page report.Page) string {
 }
 
 // placementRow returns the row of a target.
-func placementRow(now time.Time, pl report.Placement) []cell {
+func placementRow(now time.Time, pl targets.Placement) []cell {
 	row := newRow(pl.Owner, pl.Health, formatAgo(now, pl.At), "", "", pl.URL, pl.Component, formatScrapeError(pl.Scrape))
 
 	if pl.Owner == "" {

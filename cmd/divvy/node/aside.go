@@ -62,7 +62,7 @@ func (m *clusterMember) listSharedTargets(reporter *report.Reporter) iter.Seq2[s
 		view := m.node.View().Load()
 		oldest := now.Add(-standaside.RecentScrapes)
 
-		for t := range reporter.SharedTargets() {
+		for t := range reporter.Local.ListShared() {
 			result := standaside.Succeeded
 			if t.At.Before(oldest) {
 				result = standaside.NotScraped

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/tap"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/pipeline/cleanup"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -38,36 +39,39 @@ func (c *Collector) newReporter() *report.Reporter {
 		Cluster: c.cfg.Cluster.Node.Cluster,
 		View:    c.cluster.view(),
 
-		Describe:      describer.describeNode,
-		ConfigHash:    c.loader.configHash,
-		Targets:       c.inventory.listTargets,
-		Summaries:     c.inventory.yieldSummaries,
-		TargetSummary: c.inventory.listTargetSummaries,
-		Fingerprints:  c.inventory.listFingerprints,
-		Costs:         c.inventory.listCosts,
-		Scrapes:       c.inventory.listScrapes,
-		Discovered:    c.inventory.findDiscoveredLabels,
-		Origins:       c.inventory.listOrigins,
-		Explain:       c.inventory.explainRelabelling,
-		Queues:        c.inventory.listEndpoints,
-		Histories:     c.inventory.listHistories,
-		Sources:       c.inventory.listLogSources,
-		Losses:        c.inventory.listLosses,
-		Balances:      c.pipeline.ListBalances,
-		IsRelay:       c.pipeline.IsRelay,
-		AddVolume:     c.inventory.addVolume,
-		Taps:          tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed, c.inventory.hasMetricNames),
-		SampleSeries:  c.inventory.sampleSeries,
-		Snapshots:     c.inventory.listSnapshots,
-		ConfigText:    c.loader.readConfigText,
-		ReadsLogs:     c.inventory.readsLogs,
-		Try:           c.inventory.tryTarget,
-		Follow:        c.newFollower(),
-		History:       c.readHistory(),
-		Registry:      c.registry,
+		Targets: targets.Config{
+			List:              c.inventory.listTargets,
+			Summaries:         c.inventory.yieldSummaries,
+			TargetSummary:     c.inventory.listTargetSummaries,
+			Costs:             c.inventory.listCosts,
+			Scrapes:           c.inventory.listScrapes,
+			Discovered:        c.inventory.findDiscoveredLabels,
+			Origins:           c.inventory.listOrigins,
+			Explain:           c.inventory.explainRelabelling,
+			HasPartialTargets: c.inventory.hasPartialTargets,
+			Try:               c.inventory.tryTarget,
+		},
 
-		Abandoned:         func() []status.AbandonedQueue { return c.sweeper.Result().Abandoned },
-		HasPartialTargets: c.inventory.hasPartialTargets,
+		Describe:     describer.describeNode,
+		ConfigHash:   c.loader.configHash,
+		Fingerprints: c.inventory.listFingerprints,
+		Queues:       c.inventory.listEndpoints,
+		Histories:    c.inventory.listHistories,
+		Sources:      c.inventory.listLogSources,
+		Losses:       c.inventory.listLosses,
+		Balances:     c.pipeline.ListBalances,
+		IsRelay:      c.pipeline.IsRelay,
+		AddVolume:    c.inventory.addVolume,
+		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed, c.inventory.hasMetricNames),
+		SampleSeries: c.inventory.sampleSeries,
+		Snapshots:    c.inventory.listSnapshots,
+		ConfigText:   c.loader.readConfigText,
+		ReadsLogs:    c.inventory.readsLogs,
+		Follow:       c.newFollower(),
+		History:      c.readHistory(),
+		Registry:     c.registry,
+
+		Abandoned: func() []status.AbandonedQueue { return c.sweeper.Result().Abandoned },
 	}
 
 	node := c.cluster.node
@@ -84,7 +88,7 @@ func (c *Collector) newReporter() *report.Reporter {
 	}
 
 	r := report.New(cfg)
-	c.loader.status.onReload = r.Observer().Reloaded
+	c.loader.status.onReload = r.Observer.Reloaded
 	if node != nil {
 		node.Answer(reportKind, func(ctx context.Context, from string, request []byte) ([]byte, error) {
 			response, err := r.Answer(ctx, from, request)

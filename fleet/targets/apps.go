@@ -1,0 +1,58 @@
+package targets
+
+import (
+	"cmp"
+	"regexp"
+
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// In Kubernetes one job, such as that of all annotated pods, may collect many applications.
+
+// generatedSuffix matches the parts that controllers add to the name of a pod. Their random strings have no vowels.
+var generatedSuffix = regexp.MustCompile(`(-[^aeiou-]{6,10})?-([a-z0-9]{5}|\d+)$`)
+
+// nameApp returns NAMESPACE/NAME for a discovered target, or "" if it belongs to no lasting workload. The name
+// survives scaling and deployments.
+func nameApp(discovered telemetry.Labels) string {
+	get := func(name string) string { return discovered.Get("__meta_kubernetes_" + name) }
+
+	name := cmp.Or(
+		get("pod_label_app_kubernetes_io_name"),
+		get("pod_label_app"),
+		get("service_name"),
+		generatedSuffix.ReplaceAllString(get("pod_name"), ""),
+	)
+	if name == "" || get("pod_controller_kind") == "Job" {
+		return ""
+	}
+	return get("namespace") + "/" + name
+}
+
+// findPodHost returns the Kubernetes node of a discovered pod, or "".
+func findPodHost(discovered telemetry.Labels) string {
+	return discovered.Get("__meta_kubernetes_pod_node_name")
+}
+
+// nameTargets sets each value of names to the result of name for that target.
+func (l *Local) nameTargets(names map[rowKey]string, name func(discovered telemetry.Labels) string) {
+	if l.cfg.Origins == nil {
+		return
+	}
+
+	components := map[string]bool{}
+	for key := range names {
+		components[key.component] = true
+	}
+
+	for id := range components {
+		isWanted := func(key owner.Key) bool {
+			_, ok := names[rowKey{component: id, key: key}]
+			return ok
+		}
+		for key, discovered := range l.cfg.Origins(id, isWanted) {
+			names[rowKey{component: id, key: key}] = name(discovered)
+		}
+	}
+}

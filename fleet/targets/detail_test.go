@@ -1,0 +1,67 @@
+package targets
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+func TestRelabellingIsTracedThroughComponents(t *testing.T) {
+	set := func(text string) telemetry.Labels { return labels.FromStrings("__address__", "h:1", "step", text) }
+	relabellings := []status.Relabelling{
+		{Component: "second", Before: set("1"), Steps: []status.Rule{{Labels: set("2"), Kept: true}}},
+		{Component: "other", Before: set("1"), Steps: []status.Rule{{Labels: set("9"), Kept: true}}},
+		{Component: "first", Before: set("0"), Steps: []status.Rule{{Labels: set("1"), Kept: true}}},
+		{Component: "loop", Before: set("0"), Steps: []status.Rule{{Labels: set("0"), Kept: true}}},
+	}
+	explain := func(wanted func(before, after telemetry.Labels) bool) (list []status.Relabelling) {
+		for _, w := range relabellings {
+			if wanted(w.Before, w.Steps[len(w.Steps)-1].Labels) {
+				list = append(list, w)
+			}
+		}
+		return list
+	}
+	var got []string
+	for _, w := range traceRelabelling(set("2"), explain) {
+		got = append(got, w.Component)
+	}
+	if strings.Join(got, " ") != "first second" {
+		t.Errorf("the path is %v", got)
+	}
+}
+
+// The scrapes come from the owner, and the labels from a node that has discovered the target.
+func TestAnyNodeReportsTargetDetails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "c")
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(20) })
+		w.Nodes["c"].SetTargets()
+		page, err := w.Nodes["a"].Targets(t.Context(), fleet.TargetQuery{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range page.Targets {
+			if p.Owner == "" {
+				continue // assigned to c, which has not discovered it
+			}
+			for _, node := range w.Names {
+				d, err := w.Nodes[node].Detail(t.Context(), component, p.Key)
+				if err != nil || len(d.Scrapes) != 1 || d.Discovered.Get("__address__") == "" || d.Owner != p.Owner {
+					t.Fatalf("%s reports for %s: %+v, %v", node, p.URL, d, err)
+				}
+			}
+		}
+		if _, err := w.Nodes["c"].Detail(t.Context(), component, owner.Key(1)); err == nil {
+			t.Error("Detail succeeds for an unknown target")
+		}
+	})
+}
