@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// An OwnerTable lists the target keys of one component with their owners, for a group of nodes that have
+// An ownerTable lists the target keys of one component with their owners, for a group of nodes that have
 // the same targets and the same View.
-type OwnerTable struct {
+type ownerTable struct {
 	Nodes []string // the nodes that have these keys
 
 	clustered bool
@@ -23,17 +23,17 @@ type OwnerTable struct {
 }
 
 // ownerAt returns the owner of the i-th key.
-func (b *OwnerTable) ownerAt(i int) string { return b.names[b.owners[i]] }
+func (b *ownerTable) ownerAt(i int) string { return b.names[b.owners[i]] }
 
-// NewOwnerTable returns an empty OwnerTable for one node. clustered is true if the node shares its targets with
+// newOwnerTable returns an empty ownerTable for one node. clustered is true if the node shares its targets with
 // its peers.
-func NewOwnerTable(node string, clustered bool) OwnerTable {
-	return OwnerTable{Nodes: []string{node}, clustered: clustered, names: []string{""}}
+func newOwnerTable(node string, clustered bool) ownerTable {
+	return ownerTable{Nodes: []string{node}, clustered: clustered, names: []string{""}}
 }
 
 // Add adds a key with its owner, which is "" for an unowned key. Keys must be added in ascending
 // order.
-func (b *OwnerTable) Add(key owner.Key, owner string) {
+func (b *ownerTable) Add(key owner.Key, owner string) {
 	n := slices.Index(b.names, owner)
 	if n < 0 {
 		n = len(b.names)
@@ -45,9 +45,9 @@ func (b *OwnerTable) Add(key owner.Key, owner string) {
 }
 
 // Keys returns the keys, ascending.
-func (b *OwnerTable) Keys() []owner.Key { return b.keys }
+func (b *ownerTable) Keys() []owner.Key { return b.keys }
 
-// ownerTableJSON is the wire format of an OwnerTable. Keys are 8 bytes each and owners 2, big-endian.
+// ownerTableJSON is the wire format of an ownerTable. Keys are 8 bytes each and owners 2, big-endian.
 type ownerTableJSON struct {
 	Clustered bool     `json:"clustered"`
 	Keys      []byte   `json:"keys"`
@@ -56,8 +56,8 @@ type ownerTableJSON struct {
 }
 
 // MarshalJSON encodes b without Nodes, which the receiver fills in.
-func (b OwnerTable) MarshalJSON() ([]byte, error) {
-	out := ownerTableJSON{Clustered: b.clustered, Names: b.names, Keys: AppendKeys(nil, b.keys)}
+func (b ownerTable) MarshalJSON() ([]byte, error) {
+	out := ownerTableJSON{Clustered: b.clustered, Names: b.names, Keys: appendKeys(nil, b.keys)}
 	for _, n := range b.owners {
 		out.Owners = binary.BigEndian.AppendUint16(out.Owners, n)
 	}
@@ -65,13 +65,13 @@ func (b OwnerTable) MarshalJSON() ([]byte, error) {
 }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
-func (b *OwnerTable) UnmarshalJSON(text []byte) error {
+func (b *ownerTable) UnmarshalJSON(text []byte) error {
 	var in ownerTableJSON
 	if err := json.Unmarshal(text, &in); err != nil {
 		return err
 	}
 
-	keys, err := DecodeKeys(in.Keys)
+	keys, err := decodeKeys(in.Keys)
 	if err != nil {
 		return err
 	}
@@ -90,20 +90,20 @@ func (b *OwnerTable) UnmarshalJSON(text []byte) error {
 		}
 	}
 
-	*b = OwnerTable{clustered: in.Clustered, keys: keys, owners: owners, names: in.Names}
+	*b = ownerTable{clustered: in.Clustered, keys: keys, owners: owners, names: in.Names}
 	return nil
 }
 
-// AppendKeys appends keys, 8 bytes each.
-func AppendKeys(b []byte, keys []owner.Key) []byte {
+// appendKeys appends keys, 8 bytes each.
+func appendKeys(b []byte, keys []owner.Key) []byte {
 	for _, k := range keys {
 		b = binary.BigEndian.AppendUint64(b, uint64(k))
 	}
 	return b
 }
 
-// DecodeKeys is the inverse of AppendKeys. The keys must be in ascending order.
-func DecodeKeys(b []byte) ([]owner.Key, error) {
+// decodeKeys is the inverse of appendKeys. The keys must be in ascending order.
+func decodeKeys(b []byte) ([]owner.Key, error) {
 	if len(b)%8 != 0 {
 		return nil, errors.New("keys are truncated")
 	}
@@ -118,8 +118,8 @@ func DecodeKeys(b []byte) ([]owner.Key, error) {
 	return keys, nil
 }
 
-// A Mark holds the URL of a target and the labels that make up its key.
-type Mark struct {
+// A mark holds the URL of a target and the labels that make up its key.
+type mark struct {
 	Key    owner.Key        `json:"key,string"`
 	URL    string           `json:"url"`
 	Labels telemetry.Labels `json:"labels"`

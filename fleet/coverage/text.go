@@ -13,7 +13,7 @@ import (
 
 // Text describes the fault and its fix. isVolatile is true if the differing label has new values in
 // each comparison.
-func (p *Place) Text(isVolatile bool) string {
+func (p *place) Text(isVolatile bool) string {
 	switch {
 	case len(p.unclusteredOn) > 0:
 		return fmt.Sprintf("%s %s all targets of this component, which other nodes share out: "+
@@ -60,13 +60,13 @@ func formatValues(values map[string][]string) string {
 }
 
 // hasAgreedOwner reports whether the nodes agree on one owner although their labels differ.
-func (p *Place) hasAgreedOwner() bool {
+func (p *place) hasAgreedOwner() bool {
 	isScrapedOnce := p.Unowned+p.Multiple == 0 && len(p.Servers) > 0
 	return p.ByURL && isScrapedOnce && !slices.ContainsFunc(p.Labels, isParameter)
 }
 
 // describeEffect describes the effect of labels that differ between nodes.
-func (p *Place) describeEffect() string {
+func (p *place) describeEffect() string {
 	if p.hasAgreedOwner() {
 		return fmt.Sprintf("%s %s it in every interval, but its series change when it moves",
 			humanize.List(p.Servers), humanize.Verb(len(p.Servers), "scrapes", "scrape"))
@@ -75,7 +75,7 @@ func (p *Place) describeEffect() string {
 }
 
 // describeServers describes which nodes scrape the targets at the URL.
-func (p *Place) describeServers() string {
+func (p *place) describeServers() string {
 	switch {
 	case len(p.Servers) == 0:
 		return "nobody scrapes it"

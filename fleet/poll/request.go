@@ -27,10 +27,10 @@ import (
 //	{"want":"past","component":…}   targetHistory
 //	{"want":"events"}               []fleet.Event
 //	{"want":"brief"}                brief
-//	{"want":"book","component":…}   OwnerTable
-//	{"want":"marks","component":…}  []Mark
+//	{"want":"book","component":…}   ownerTable
+//	{"want":"marks","component":…}  []mark
 //	{"want":"history"}              []History
-//	{"want":"outages"}              []Outage
+//	{"want":"outages"}              []outage
 //	{"want":"recovered",…}          {}
 //	{"want":"logs","logs":…}        LogPage
 //	{"want":"trial","component":…}  status.Scrape

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/fleettest"
 )
 
@@ -16,8 +15,8 @@ func (tc *testCluster) connectChecksums() {
 	for name, h := range tc.Nodes {
 		published := new(atomic.Uint64)
 		sums[name] = published
-		h.cfg.PublishChecksum = func(sum uint64) { time.AfterFunc(750*time.Millisecond, func() { published.Store(sum) }) }
-		h.cfg.LookUpChecksum = func(node string) uint64 {
+		h.cfg.Coverage.PublishChecksum = func(sum uint64) { time.AfterFunc(750*time.Millisecond, func() { published.Store(sum) }) }
+		h.cfg.Coverage.LookUpChecksum = func(node string) uint64 {
 			if tc.Nodes[node].Stopped.Load() {
 				return 0
 			}
@@ -51,7 +50,7 @@ func TestClusterAtRestRequestsNoBriefsAndStillFindsFaults(t *testing.T) {
 			})
 			expectRest()
 			w.Nodes["n001"].Stopped.Store(true)
-			waitFor(t, 2*maxCheckInterval, "the silent peer is counted", func() bool { return w.Nodes["n000"].lastCheck.Load().silent == 1 })
+			waitFor(t, 2*maxCheckInterval, "the silent peer is counted", func() bool { return w.metric("n000", "divvy_fleet_silent_nodes") == 1 })
 		})
 	}
 }
@@ -74,14 +73,4 @@ func TestSharedDiscoveryAtRestOnlyRechecksPairs(t *testing.T) {
 			return c.Unowned > 0 && c.Unowned == owned
 		})
 	})
-}
-
-func TestViewsAreNotComparedAroundAPlannedChange(t *testing.T) {
-	date := time.Unix(1000, 0)
-	view := owner.NewView(owner.Member{Name: "a", From: date})
-	for seconds, want := range map[time.Duration]bool{-7: false, -5: true, 5: true, 7: false} {
-		if got := hasChangeNearby(view, date.Add(seconds*time.Second)); got != want {
-			t.Errorf("%d s after the change: %t", seconds, got)
-		}
-	}
 }

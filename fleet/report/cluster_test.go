@@ -19,9 +19,14 @@ const (
 	interval  = fleettest.Interval
 )
 
-// The tests of this package rely on these periods of the parts.
+// The tests of this package hold the parts to these periods and limits.
 const (
 	outagePollInterval = 15 * time.Second
+	maxCheckInterval   = 5 * time.Second
+	surveyInterval     = 15 * time.Second
+	driftGracePeriod   = time.Minute
+	maxRollout         = time.Hour
+	maxHops            = 16
 )
 
 // A testCluster is a set of Reporters that poll each other in memory.
@@ -76,16 +81,17 @@ func (tn *testNode) applyConfig() {
 }
 
 // findCheck returns the check that the status of a node uses, without the cost of a poll.
-func (tc *testCluster) findCheck(node string) checkResult {
-	if own := tc.Nodes[node].lastCheck.Load(); own.scope != watchedPeers {
-		return own
+func (tc *testCluster) findCheck(node string) ([]fleet.Coverage, []fleet.Drift) {
+	if len(tc.Names) > fleet.MaxSmallPeers+1 {
+		node = tc.Names[0] // the surveyor
 	}
-	return tc.Nodes[tc.Names[0]].lastCheck.Load()
+	return tc.Nodes[node].monitor.Latest()
 }
 
 // coverage returns the coverage of the component that a node reports.
 func (tc *testCluster) coverage(node string) fleet.Coverage {
-	for _, c := range tc.findCheck(node).coverage {
+	list, _ := tc.findCheck(node)
+	for _, c := range list {
 		if c.Component == component {
 			return c
 		}

@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/tap"
@@ -27,7 +26,8 @@ type Config struct {
 	fleet.Env
 
 	// New sets the Env of the parts.
-	Targets targets.Config
+	Targets  targets.Config
+	Coverage coverage.Config
 
 	Cluster string // name of the cluster
 
@@ -42,8 +42,7 @@ type Config struct {
 	AddVolume    func(b *volume.Builder, component string) // of that component, or of all
 	Taps         *tap.Hub
 	SampleSeries func(limit int) []volume.Sample
-	ConfigText   func() configdiff.Block // without secrets
-	ReadsLogs    func() bool             // whether a component has Sources
+	ReadsLogs    func() bool // whether a component has Sources
 
 	// Snapshots yields the active series of that component, or of all, with the component's ID.
 	Snapshots func(component string) iter.Seq2[string, volume.Snapshot]
@@ -67,12 +66,6 @@ type Config struct {
 	Ask     func(ctx context.Context, node string, body []byte) ([]byte, error)
 	Watched func() []string
 
-	// PublishChecksum sends a value to the nodes that watch this one. LookUpChecksum returns that
-	// of a watched peer, or 0 if it is not known. If they are nil, the node also polls a cluster at
-	// rest.
-	PublishChecksum func(sum uint64)
-	LookUpChecksum  func(node string) uint64
-
 	// Busy returns the nodes that the loans with the given effective time relieve, busiest first.
 	Busy func(date time.Time) []string
 
@@ -89,20 +82,17 @@ type Reporter struct {
 
 	cfg Config
 
-	poller      *poll.Poller
-	comparer    *targetComparer
-	briefs      *briefExchange
-	configDiffs *configDiffCache
-	duplicates  *duplicateFinder
-	logs        *logReporter
-	volume      *volumeMeter
-	proposer    *proposer
+	poller     *poll.Poller
+	monitor    *coverage.Monitor
+	duplicates *duplicateFinder
+	logs       *logReporter
+	volume     *volumeMeter
+	proposer   *proposer
 
 	earlier savedHistory // of the previous process
 	started time.Time
 	copies  copyStore
 
-	lastCheck  *cell.Cell[checkResult] // set by Run
 	nodes      poll.Cached[poll.Result[fleet.Node]]
 	jobs       poll.Cached[[]fleet.Job]
 	signals    poll.Cached[Signals]
@@ -114,15 +104,12 @@ type Reporter struct {
 func New(cfg Config) *Reporter {
 	cfg.Env = cfg.WithDefaults()
 
-	r := &Reporter{cfg: cfg, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
+	r := &Reporter{cfg: cfg, refresh: make(chan struct{}, 1)}
 	r.started = cfg.Now()
 	r.earlier = decodeHistory(cfg.History, cfg.Now())
 	r.copies.copies = keepLatestCopies(r.earlier.Copies, cfg.Now())
 	r.createParts()
 
-	if cfg.Registry != nil {
-		cfg.Registry.MustRegister(newFleetCollector(r.lastCheck))
-	}
 	return r
 }
 
@@ -135,7 +122,8 @@ func (r *Reporter) createParts() {
 
 	cfg.Targets.Env = cfg.Env
 	r.Local = targets.NewLocal(cfg.Targets)
-	r.comparer = &targetComparer{cfg: cfg, poller: r.poller, local: r.Local}
+	cfg.Coverage.Env = cfg.Env
+	r.monitor = coverage.NewMonitor(cfg.Coverage, r.Local, r.poller)
 	r.Observer = fleet.NewObserver(fleet.Config{
 		Env:           cfg.Env,
 		Describe:      cfg.Describe,
@@ -147,16 +135,9 @@ func (r *Reporter) createParts() {
 		IsHostDeleted: cfg.IsHostDeleted,
 		Busy:          cfg.Busy,
 	})
-	r.configDiffs = &configDiffCache{cfg: cfg, poller: r.poller}
 	r.duplicates = &duplicateFinder{cfg: cfg, poller: r.poller}
 	r.logs = &logReporter{cfg: cfg, poller: r.poller, observer: r.Observer}
 
-	r.briefs = &briefExchange{
-		cfg:      cfg,
-		poller:   r.poller,
-		local:    r.Local,
-		overview: cell.New(overview{}),
-	}
 	r.Finder = targets.NewFinder(r.Local, r.poller, r.Observer)
 }
 
@@ -174,20 +155,15 @@ func (r *Reporter) describeSelf() fleet.Node {
 		n = r.cfg.Describe()
 	}
 
-	check := r.lastCheck.Load()
-	n.Pairs = check.pairs
-	if check.scope == largeCluster {
-		n.Coverage = check.coverage
-		n.Drift = check.drift
-	}
-
-	r.Local.AddTo(&n)
-
 	if n.Config.Hash == "" && r.cfg.ConfigHash != nil {
 		n.Config.Hash = r.cfg.ConfigHash()
 	}
-	n.FollowsChange = r.followsChange(&n)
-	r.Observer.Complete(&n, check.coverage, check.drift)
+
+	r.Local.AddTo(&n)
+	r.monitor.AddToNode(&n, r.earlier.Config)
+
+	covered, drift := r.monitor.Latest()
+	r.Observer.Complete(&n, covered, drift)
 	return n
 }
 
@@ -197,7 +173,7 @@ func (r *Reporter) Fleet(ctx context.Context) fleet.Status {
 	polled := r.nodes.Get(r.cfg.Now(), poll.CacheTTL, func() poll.Result[fleet.Node] {
 		ctx := poll.DetachContext(ctx)
 		polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantNode}, r.Node)
-		r.configDiffs.fetchDifferences(ctx, updateDrift(r.findCheck(polled).drift, polled.Values()), polled.Values())
+		r.monitor.FetchDifferences(ctx, polled)
 		r.duplicates.update(ctx, polled.Values())
 		return polled
 	})
@@ -222,12 +198,7 @@ func (r *Reporter) Problems(ctx context.Context) []fleet.Problem {
 func (r *Reporter) buildStatus(polled poll.Result[fleet.Node]) fleet.Status {
 	f := fleet.NewStatus(r.cfg.Env, polled.Values(), polled.Silent)
 	f.Cluster = r.cfg.Cluster
-
-	found := r.findCheck(polled)
-	f.Coverage = mergePartial(fleet.NonNil(found.coverage), f.Nodes)
-	f.Drift = describeDrift(updateDrift(found.drift, f.Nodes), f.Nodes)
-	r.configDiffs.addTo(&f)
-
+	r.monitor.AddToStatus(&f, polled)
 	f.Judge(slices.Concat(r.duplicates.listProblems(), f.ListOutdatedProblems())...)
 	return f
 }
@@ -244,12 +215,4 @@ func (r *Reporter) Events(ctx context.Context) []fleet.Event {
 func (r *Reporter) listLocalEvents() []fleet.Event {
 	r.describeSelf()
 	return fleet.NonNil(append(r.Observer.ListEvents(), r.Observer.ListProblemEvents()...))
-}
-
-// followsChange returns Node.FollowsChange for this node. One without a persistent disk learns of the
-// change from the peers that have not restarted yet.
-func (r *Reporter) followsChange(n *fleet.Node) bool {
-	differsFromSaved := r.earlier.Config != "" && r.earlier.Config != n.Config.Hash
-	isChanged := differsFromSaved || r.lastCheck.Load().hasSeenRollout
-	return isChanged && r.cfg.Now().Sub(n.Started) < maxRollout
 }

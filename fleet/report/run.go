@@ -3,8 +3,6 @@ package report
 import (
 	"context"
 	"sync"
-
-	"github.com/divvy-collector/divvy/base/backoff"
 )
 
 // Run periodically checks whether each target has one owner and whether all nodes run the same
@@ -14,27 +12,15 @@ func (r *Reporter) Run(ctx context.Context) {
 	wg.Go(func() { r.runRefreshLoop(ctx) })
 	wg.Go(func() {
 		// Each scan also records the problems that nobody has asked for.
-		r.Finder.Run(ctx, r.briefs.peersAreUp.Load, func() { r.describeSelf() })
+		r.Finder.Run(ctx, r.monitor.ArePeersUp, func() { r.describeSelf() })
 	})
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
 	wg.Go(func() { r.followNeighbour(ctx) })
-	wg.Go(func() { r.runChecks(ctx) })
+	wg.Go(func() { r.monitor.Run(ctx) })
 	defer wg.Wait()
 
 	// A check waits for silent nodes, so their deaths are recorded apart from it.
-	r.Observer.Run(ctx, func() <-chan struct{} {
-		_, checked := r.lastCheck.Get()
-		return checked
-	})
-}
-
-func (r *Reporter) runChecks(ctx context.Context) {
-	check := newChecker(&r.cfg, r.poller, r.Local, r.briefs)
-	for ctx.Err() == nil {
-		result, delay := check.checkFleet(ctx)
-		r.lastCheck.Set(result)
-		backoff.Sleep(ctx, delay)
-	}
+	r.Observer.Run(ctx, r.monitor.NextCheck)
 }
 
 // runRefreshLoop polls the nodes whenever Problems has returned a stale result, until ctx is done.

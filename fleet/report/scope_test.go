@@ -3,8 +3,6 @@ package report
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -122,7 +120,7 @@ func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 		outlier.Hash = "other"
 		outlier.Mu.Unlock()
 		w.waitForAll(driftGracePeriod+w.findDetectionLimit(), "different configuration", func(node string) bool {
-			drift := w.findCheck(node).drift
+			_, drift := w.findCheck(node)
 			return len(drift) == 1 && slices.Equal(drift[0].Nodes, []string{"n030"})
 		})
 		if drift := w.Nodes["n002"].Fleet(t.Context()).Drift; len(drift) != 1 {
@@ -201,8 +199,8 @@ func TestLocalTargetsAreCountedWithoutPollingAllPeers(t *testing.T) {
 		for _, count := range []int{9, 2} {
 			w.Nodes["n030"].SetTargets(fleettest.NewAddresses(count)...)
 			w.waitForAll((maxHops+2)*maxCheckInterval, "count", func(node string) bool {
-				coverage := w.Nodes[node].lastCheck.Load().coverage
-				return len(coverage) == 1 && coverage[0].Targets == count
+				list, _ := w.Nodes[node].monitor.Latest()
+				return len(list) == 1 && list[0].Targets == count
 			})
 		}
 		if _, peers := counter.measure(); peers > 13 {
@@ -257,22 +255,6 @@ func pickLargeSize(t *testing.T) int {
 		return 32
 	}
 	return 60
-}
-
-func TestComparisonsSpreadTheirRequestsOverAGroup(t *testing.T) {
-	var group []string
-	for i := range 100 {
-		group = append(group, fmt.Sprint("new-", i))
-	}
-
-	requests := map[string]int{}
-	for i := range 100 {
-		c := targetComparer{cfg: &Config{Self: fmt.Sprint("old-", i)}}
-		requests[c.chooseSource(group).Name]++
-	}
-	if most := slices.Max(slices.Collect(maps.Values(requests))); most > 10 {
-		t.Errorf("one node gets %d of 100 requests", most)
-	}
 }
 
 func TestSlowPeersArePolledLessOften(t *testing.T) {

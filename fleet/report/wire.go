@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/poll"
 )
 
 // Answer handles a peer's request and returns the encoded response. See Config.Ask.
 func (r *Reporter) Answer(ctx context.Context, peer string, body []byte) ([]byte, error) {
-	return poll.Serve(ctx, peer, body, r.handleRequest, r.Finder.Answer, r.handleVolumeRequest)
+	return poll.Serve(ctx, peer, body, r.handleRequest, r.Finder.Answer, r.monitor.Answer, r.handleVolumeRequest)
 }
 
 // handleRequest returns the response to a request that no part handles.
@@ -29,12 +28,6 @@ func (r *Reporter) handleRequest(ctx context.Context, req poll.Request) (any, er
 		return r.logs.buildLocalPage(*req.Logs), nil
 	case poll.WantWhy:
 		return r.followHere(ctx, req.Why), nil
-	case poll.WantBrief:
-		return r.briefs.buildBrief(), nil
-	case poll.WantOwnerTable:
-		return r.comparer.buildOwnerTable(req.Component, req.Partner), nil
-	case poll.WantPair:
-		return r.comparer.describePair(req.Partner), nil
 	case poll.WantBalance:
 		if req.BySignal {
 			return r.sumLocalSignals(req.Balance), nil
@@ -44,16 +37,8 @@ func (r *Reporter) handleRequest(ctx context.Context, req poll.Request) (any, er
 		return r.pollTapHere(req.Tap)
 	case poll.WantFingerprints:
 		return r.duplicates.sampleSets(req.Limit), nil
-	case poll.WantConfig:
-		return r.configDiffs.readConfigText(), nil
 	case poll.WantLocalLogs:
 		return r.logs.listLocalLogs(), nil
-	case poll.WantMarks:
-		wanted, err := coverage.DecodeKeys(req.Keys)
-		if err != nil {
-			return nil, err
-		}
-		return r.comparer.listMarks(req.Component, wanted), nil
 	}
 	return nil, poll.ErrUnknown
 }

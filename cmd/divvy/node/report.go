@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/fleet/targets"
@@ -51,6 +52,7 @@ func (c *Collector) newReporter() *report.Reporter {
 			HasPartialTargets: c.inventory.hasPartialTargets,
 			Try:               c.inventory.tryTarget,
 		},
+		Coverage: coverage.Config{ConfigText: c.loader.readConfigText},
 
 		Describe:     describer.describeNode,
 		ConfigHash:   c.loader.configHash,
@@ -65,7 +67,6 @@ func (c *Collector) newReporter() *report.Reporter {
 		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed, c.inventory.hasMetricNames),
 		SampleSeries: c.inventory.sampleSeries,
 		Snapshots:    c.inventory.listSnapshots,
-		ConfigText:   c.loader.readConfigText,
 		ReadsLogs:    c.inventory.readsLogs,
 		Follow:       c.newFollower(),
 		History:      c.readHistory(),
@@ -80,8 +81,8 @@ func (c *Collector) newReporter() *report.Reporter {
 		cfg.IsHostDeleted = c.cluster.topology.IsDeleted
 		cfg.Peers = func() []fleet.Peer { return listPeers(node) }
 		cfg.Watched = node.Watched
-		cfg.PublishChecksum = node.PublishChecksum
-		cfg.LookUpChecksum = node.LookUpChecksum
+		cfg.Coverage.PublishChecksum = node.PublishChecksum
+		cfg.Coverage.LookUpChecksum = node.LookUpChecksum
 		cfg.Ask = func(ctx context.Context, peer string, request []byte) ([]byte, error) {
 			return node.Ask(ctx, peer, reportKind, request)
 		}

@@ -1,4 +1,4 @@
-package report
+package coverage
 
 import (
 	"cmp"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -23,12 +22,12 @@ const (
 	// ones by URL are used, so that all nodes choose the same targets.
 	maxMarks = 20_000
 
-	// maxOddKeys limits the keys in one request for Marks, and so the size of the request.
+	// maxOddKeys limits the keys in one request for marks, and so the size of the request.
 	maxOddKeys = 50_000
 )
 
-// A targetComparer compares the targets of nodes whose digests differ, by requesting their OwnerTables
-// and Marks.
+// A targetComparer compares the targets of nodes whose digests differ, by requesting their owner tables
+// and marks.
 type targetComparer struct {
 	cfg    *Config
 	poller *poll.Poller
@@ -38,12 +37,12 @@ type targetComparer struct {
 // buildOwnerTable returns the keys of a component's current targets with their owners in this node's
 // View. Each owner is looked up at the target's next slot. With a partner, the table has only the
 // targets of that pair.
-func (t *targetComparer) buildOwnerTable(component, partner string) coverage.OwnerTable {
+func (t *targetComparer) buildOwnerTable(component, partner string) ownerTable {
 	list, isClustered := t.local.ListLatest(component, partner)
 	view := t.cfg.View.Load()
 	now := t.cfg.Now()
 
-	table := coverage.NewOwnerTable(t.cfg.Self, isClustered)
+	table := newOwnerTable(t.cfg.Self, isClustered)
 	for i := range list {
 		target := &list[i]
 		m, _ := target.Owner(view, targets.NextSlot(target, now))
@@ -52,10 +51,10 @@ func (t *targetComparer) buildOwnerTable(component, partner string) coverage.Own
 	return table
 }
 
-// listMarks returns the Marks of a component's current targets whose keys are in wanted, sorted by
+// listMarks returns the marks of a component's current targets whose keys are in wanted, sorted by
 // URL. It omits targets that no longer exist.
-func (t *targetComparer) listMarks(component string, wanted []owner.Key) []coverage.Mark {
-	marks := []coverage.Mark{}
+func (t *targetComparer) listMarks(component string, wanted []owner.Key) []mark {
+	marks := []mark{}
 	list, _ := t.local.ListLatest(component, "")
 	if len(list) == 0 {
 		return marks
@@ -69,11 +68,11 @@ func (t *targetComparer) listMarks(component string, wanted []owner.Key) []cover
 	for i := range list {
 		target := &list[i]
 		if discovered, ok := origins[target.Key]; ok && isWanted(target.Key) {
-			marks = append(marks, coverage.Mark{Key: target.Key, URL: target.URL, Labels: dropMetaLabels(discovered)})
+			marks = append(marks, mark{Key: target.Key, URL: target.URL, Labels: dropMetaLabels(discovered)})
 		}
 	}
 
-	slices.SortStableFunc(marks, func(a, b coverage.Mark) int { return cmp.Compare(a.URL, b.URL) })
+	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Compare(a.URL, b.URL) })
 	return marks[:min(len(marks), maxMarks)]
 }
 
@@ -88,8 +87,8 @@ func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// compareTargets fetches an OwnerTable from each group of agreeing nodes and computes the coverage. It
-// returns false if it gets fewer than two OwnerTables.
+// compareTargets fetches an ownerTable from each group of agreeing nodes and computes the coverage. It
+// returns false if it gets fewer than two owner tables.
 func (t *targetComparer) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
 	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
@@ -99,14 +98,14 @@ func (t *targetComparer) compareTargets(ctx context.Context, c *componentDigests
 		return comparison{}, false
 	}
 
-	odd, consistent := coverage.Compare(ownerTables)
+	odd, consistent := findOddKeys(ownerTables)
 	marks, isOutdated := t.fetchMarks(ctx, c.component, ownerTables, odd)
-	return comparison{coverage.Judge(ownerTables, odd, consistent, marks), isOutdated}, true
+	return comparison{judgeOddKeys(ownerTables, odd, consistent, marks), isOutdated}, true
 }
 
 // A comparison is the result of compareTargets.
 type comparison struct {
-	coverage.Judgement
+	judgement
 	isOutdated bool // a node has replaced its targets between the requests for keys and labels
 }
 
@@ -116,8 +115,8 @@ type ownerTableKey struct {
 	clustered  bool
 }
 
-// fetchOwnerTables returns an OwnerTable for each ownerTableKey. It omits OwnerTables whose request fails.
-func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDigests) []coverage.OwnerTable {
+// fetchOwnerTables returns an ownerTable for each ownerTableKey. It omits owner tables whose request fails.
+func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDigests) []ownerTable {
 	var order []ownerTableKey
 	nodes := map[ownerTableKey][]string{}
 	for _, n := range c.nodes {
@@ -127,9 +126,9 @@ func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDiges
 		}
 		nodes[o] = append(nodes[o], n.node)
 	}
-	order = order[:min(len(order), coverage.MaxOwnerTables)]
+	order = order[:min(len(order), maxOwnerTables)]
 
-	ownerTables := make([]coverage.OwnerTable, len(order))
+	ownerTables := make([]ownerTable, len(order))
 	errs := make([]error, len(order))
 	var wg sync.WaitGroup
 	for i, o := range order {
@@ -138,20 +137,20 @@ func (t *targetComparer) fetchOwnerTables(ctx context.Context, c *componentDiges
 			case slices.Contains(nodes[o], t.cfg.Self):
 				ownerTables[i] = t.buildOwnerTable(c.component, c.partner)
 			case o.hash == "": // these nodes have no targets
-				ownerTables[i] = coverage.NewOwnerTable(t.cfg.Self, false)
+				ownerTables[i] = newOwnerTable(t.cfg.Self, false)
 			default:
 				req := poll.Request{Want: poll.WantOwnerTable, Component: c.component}
 				if c.partner != "" {
 					req.Partner = t.cfg.Self
 				}
-				ownerTables[i], errs[i] = poll.Send[coverage.OwnerTable](ctx, t.poller, t.chooseSource(nodes[o]), req)
+				ownerTables[i], errs[i] = poll.Send[ownerTable](ctx, t.poller, t.chooseSource(nodes[o]), req)
 			}
 			ownerTables[i].Nodes = nodes[o]
 		})
 	}
 	wg.Wait()
 
-	var fetched []coverage.OwnerTable
+	var fetched []ownerTable
 	for i := range ownerTables {
 		if errs[i] == nil {
 			fetched = append(fetched, ownerTables[i])
@@ -166,12 +165,12 @@ func (t *targetComparer) chooseSource(group []string) fleet.Peer {
 	return fleet.Peer{Name: group[uint64(owner.StringKey(t.cfg.Self))%uint64(len(group))]}
 }
 
-// fetchMarks returns the Marks of the odd keys of each OwnerTable. isOutdated is true if a node no longer
+// fetchMarks returns the marks of the odd keys of each ownerTable. isOutdated is true if a node no longer
 // has most of these keys.
 func (t *targetComparer) fetchMarks(
-	ctx context.Context, component string, ownerTables []coverage.OwnerTable, odd coverage.Odd,
-) (marks [][]coverage.Mark, isOutdated bool) {
-	marks = make([][]coverage.Mark, len(ownerTables))
+	ctx context.Context, component string, ownerTables []ownerTable, odd oddKeys,
+) (marks [][]mark, isOutdated bool) {
+	marks = make([][]mark, len(ownerTables))
 	outdated := make([]bool, len(ownerTables))
 	var wg sync.WaitGroup
 	for n := range ownerTables {
@@ -190,8 +189,8 @@ func (t *targetComparer) fetchMarks(
 			if slices.Contains(ownerTables[n].Nodes, t.cfg.Self) {
 				marks[n] = t.listMarks(component, keys)
 			} else {
-				req := poll.Request{Want: poll.WantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
-				marks[n], err = poll.Send[[]coverage.Mark](ctx, t.poller, t.chooseSource(ownerTables[n].Nodes), req)
+				req := poll.Request{Want: poll.WantMarks, Component: component, Keys: appendKeys(nil, keys)}
+				marks[n], err = poll.Send[[]mark](ctx, t.poller, t.chooseSource(ownerTables[n].Nodes), req)
 			}
 			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
 		})
@@ -203,7 +202,7 @@ func (t *targetComparer) fetchMarks(
 
 // newFault converts p to the form that users see. isVolatile is true if the differing label has new
 // values in each comparison.
-func newFault(p *coverage.Place, isVolatile bool) fleet.Fault {
+func newFault(p *place, isVolatile bool) fleet.Fault {
 	f := fleet.Fault{URL: p.URL, Owners: fleet.NonNil(p.Servers), Text: p.Text(isVolatile)}
 	if len(p.Labels) > 0 {
 		f.Label = p.Labels[0]

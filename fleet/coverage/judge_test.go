@@ -23,24 +23,24 @@ type node struct {
 }
 
 // parseMark returns a target's mark. Its key is that of its labels and its URL.
-func parseMark(target string) Mark {
+func parseMark(target string) mark {
 	words := strings.Fields(target)
 	b := labels.NewBuilder(labels.FromStrings("__address__", words[0]))
 	for _, w := range words[1:] {
 		name, value, _ := strings.Cut(w, "=")
 		b.Set(name, value)
 	}
-	return Mark{Key: owner.TargetKey(b.Labels()), URL: "http://" + words[0], Labels: b.Labels()}
+	return mark{Key: owner.TargetKey(b.Labels()), URL: "http://" + words[0], Labels: b.Labels()}
 }
 
 // buildOwnerTable returns the table of a node, and its marks.
-func (n node) buildOwnerTable() (OwnerTable, []Mark) {
-	b := NewOwnerTable(n.name, n.owner != nil)
-	var marks []Mark
+func (n node) buildOwnerTable() (ownerTable, []mark) {
+	b := newOwnerTable(n.name, n.owner != nil)
+	var marks []mark
 	for _, t := range n.targets {
 		marks = append(marks, parseMark(t))
 	}
-	slices.SortFunc(marks, func(a, b Mark) int {
+	slices.SortFunc(marks, func(a, b mark) int {
 		if a.Key < b.Key {
 			return -1
 		}
@@ -56,16 +56,16 @@ func (n node) buildOwnerTable() (OwnerTable, []Mark) {
 	return b, marks
 }
 
-// judgeNodes computes the coverage with a separate OwnerTable for each node.
-func judgeNodes(nodes ...node) Judgement {
-	var ownerTables []OwnerTable
-	var marks [][]Mark
+// judgeNodes computes the coverage with a separate ownerTable for each node.
+func judgeNodes(nodes ...node) judgement {
+	var ownerTables []ownerTable
+	var marks [][]mark
 	for _, n := range nodes {
 		b, m := n.buildOwnerTable()
 		ownerTables, marks = append(ownerTables, b), append(marks, m)
 	}
-	odd, consistent := Compare(ownerTables)
-	return Judge(ownerTables, odd, consistent, marks)
+	odd, consistent := findOddKeys(ownerTables)
+	return judgeOddKeys(ownerTables, odd, consistent, marks)
 }
 
 // singleOwner is the View in which one node owns everything.
@@ -81,7 +81,7 @@ func byTarget(owners map[string]string) func(owner.Key) string {
 }
 
 // formatJudgement writes a judgement as text: counts, then a line for each place.
-func formatJudgement(j Judgement) string {
+func formatJudgement(j judgement) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d targets, %d unowned, %d multiple\n", j.Targets, j.Unowned, j.Multiple)
 	for i := range j.Places {
@@ -234,12 +234,12 @@ func TestOwnerTableSurvivesJSONRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got OwnerTable
+	var got ownerTable
 	if err := json.Unmarshal(text, &got); err != nil {
 		t.Fatal(err)
 	}
 	got.Nodes = b.Nodes
-	if diff := cmp.Diff(b, got, cmp.AllowUnexported(OwnerTable{})); diff != "" {
+	if diff := cmp.Diff(b, got, cmp.AllowUnexported(ownerTable{})); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -255,27 +255,27 @@ func FuzzOwnerTable(f *testing.F) {
 	f.Add([]byte(`{"keys":"AAAAAAAAAAE=","owners":"AAI=","names":[""]}`))
 	f.Add([]byte(`{"names":[]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		var b OwnerTable
+		var b ownerTable
 		if json.Unmarshal(text, &b) != nil {
 			return
 		}
 		b.Nodes = []string{"x"}
-		other := NewOwnerTable("y", true)
+		other := newOwnerTable("y", true)
 		other.Add(7, "x")
-		ownerTables := []OwnerTable{b, other}
-		odd, consistent := Compare(ownerTables)
-		if j := Judge(ownerTables, odd, consistent, nil); j.Targets < len(b.keys) {
+		ownerTables := []ownerTable{b, other}
+		odd, consistent := findOddKeys(ownerTables)
+		if j := judgeOddKeys(ownerTables, odd, consistent, nil); j.Targets < len(b.keys) {
 			t.Errorf("%d keys are %d targets", len(b.keys), j.Targets)
 		}
 	})
 }
 
 func TestNodesOfOneOwnerTableHaveTheSameValues(t *testing.T) {
-	ownerTables := []OwnerTable{{Nodes: []string{"a"}}, {Nodes: []string{"b", "c"}}}
+	ownerTables := []ownerTable{{Nodes: []string{"a"}}, {Nodes: []string{"b", "c"}}}
 	var list []oddTarget
 	for n, value := range []string{"new", "old"} {
 		for _, id := range []string{"1", "2"} {
-			list = append(list, oddTarget{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &keyState{ownerTables: 1 << n}})
+			list = append(list, oddTarget{mark{Labels: labels.FromStrings("id", id, "v", value)}, &keyState{ownerTables: 1 << n}})
 		}
 	}
 	if _, values := findDifferingLabels(ownerTables, list); formatValues(values) != `"new" on node a, "old" on node b, "old" on node c` {

@@ -11,20 +11,20 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 )
 
-// A keyState records the OwnerTables that have a key and the nodes that serve it.
+// A keyState records the owner tables that have a key and the nodes that serve it.
 type keyState struct {
 	ownerTables uint64   // bit n: table n has the key
 	servers     []string // node names, without duplicates
 }
 
-// MaxOwnerTables limits the number of OwnerTables in a comparison. More would add little information.
-const MaxOwnerTables = 32
+// maxOwnerTables limits the number of owner tables in a comparison. More would add little information.
+const maxOwnerTables = 32
 
-// Odd is the set of keys that some nodes lack, or that are not served by exactly one node.
-type Odd map[owner.Key]*keyState
+// oddKeys is the set of keys that some nodes lack, or that are not served by exactly one node.
+type oddKeys map[owner.Key]*keyState
 
-// Compare compares at most MaxOwnerTables tables. It returns the odd keys and the number of other keys.
-func Compare(ownerTables []OwnerTable) (odd Odd, consistent int) {
+// findOddKeys compares at most maxOwnerTables tables. It returns the odd keys and the number of other keys.
+func findOddKeys(ownerTables []ownerTable) (odd oddKeys, consistent int) {
 	responded := map[string]bool{}
 	for _, b := range ownerTables {
 		for _, n := range b.Nodes {
@@ -32,7 +32,7 @@ func Compare(ownerTables []OwnerTable) (odd Odd, consistent int) {
 		}
 	}
 
-	all := Odd{}
+	all := oddKeys{}
 	for n := range ownerTables {
 		b := &ownerTables[n]
 		for i, key := range b.keys {
@@ -58,7 +58,7 @@ func Compare(ownerTables []OwnerTable) (odd Odd, consistent int) {
 
 // addServers records the nodes that serve the i-th key of b. A node that did not respond, or runs
 // other software, is assumed to serve the keys that it owns.
-func (s *keyState) addServers(b *OwnerTable, i int, responded map[string]bool) {
+func (s *keyState) addServers(b *ownerTable, i int, responded map[string]bool) {
 	add := func(name string) {
 		if !slices.Contains(s.servers, name) {
 			s.servers = append(s.servers, name)
@@ -81,31 +81,31 @@ func (s *keyState) addServers(b *OwnerTable, i int, responded map[string]bool) {
 	}
 }
 
-// A Judgement is the coverage of a component's targets.
-type Judgement struct {
+// A judgement is the coverage of a component's targets.
+type judgement struct {
 	Targets  int // total number
 	Unowned  int // targets that no node scrapes
 	Multiple int // targets that are scraped more than once
-	Places   []Place
+	Places   []place
 }
 
-// A Place describes the odd targets at one URL, ignoring its query parameters.
-type Place struct {
+// A place describes the odd targets at one URL, ignoring its query parameters.
+type place struct {
 	URL           string
 	Unowned       int
 	Multiple      int
 	Servers       []string            // nodes that scrape a target at the URL
 	Labels        []string            // labels that differ between nodes
 	Values        map[string][]string // values of Labels[0], by node
-	ByURL         bool                // the cluster places targets by their URLs; set by the caller of Judge
+	ByURL         bool                // the cluster places targets by their URLs; set by the caller of judgeOddKeys
 	missingOn     []string            // see findNodesMissingTargets
 	unclusteredOn []string            // nodes that do not share the component's targets
 }
 
-// Judge computes the coverage from the results of Compare. marks has the Marks of the odd keys of
+// judgeOddKeys computes the coverage from the results of findOddKeys. marks has the marks of the odd keys of
 // each table.
-func Judge(ownerTables []OwnerTable, odd Odd, consistent int, marks [][]Mark) Judgement {
-	j := Judgement{Targets: consistent}
+func judgeOddKeys(ownerTables []ownerTable, odd oddKeys, consistent int, marks [][]mark) judgement {
+	j := judgement{Targets: consistent}
 
 	byURL := map[string][]oddTarget{}
 	seen := map[owner.Key]bool{}
@@ -128,9 +128,9 @@ func Judge(ownerTables []OwnerTable, odd Odd, consistent int, marks [][]Mark) Ju
 		j.Multiple += p.Multiple
 		j.Places = append(j.Places, p)
 	}
-	slices.SortFunc(j.Places, func(a, b Place) int { return cmp.Compare(a.URL, b.URL) })
+	slices.SortFunc(j.Places, func(a, b place) int { return cmp.Compare(a.URL, b.URL) })
 
-	// A key without a Mark has no known URL, so it is only counted.
+	// A key without a mark has no known URL, so it is only counted.
 	for key, s := range odd {
 		if seen[key] {
 			continue
@@ -148,24 +148,24 @@ func Judge(ownerTables []OwnerTable, odd Odd, consistent int, marks [][]Mark) Ju
 
 // An oddTarget is an odd key with its mark.
 type oddTarget struct {
-	Mark
+	mark
 	*keyState
 }
 
 // isPartial reports whether some tables lack the key.
-func (o *oddTarget) isPartial(ownerTables []OwnerTable) bool {
+func (o *oddTarget) isPartial(ownerTables []ownerTable) bool {
 	return o.ownerTables != uint64(1)<<len(ownerTables)-1
 }
 
 // checkPlace computes the coverage of the odd targets at one URL. It groups targets that are equal
 // apart from the labels that differ between nodes. The expected number of scrapes for a group is
 // the largest number of its targets on any one node.
-func checkPlace(ownerTables []OwnerTable, list []oddTarget) (p Place, targets int) {
+func checkPlace(ownerTables []ownerTable, list []oddTarget) (p place, targets int) {
 	p.Labels, p.Values = findDifferingLabels(ownerTables, list)
 
 	type count struct {
 		servings     int
-		byOwnerTable [MaxOwnerTables]int
+		byOwnerTable [maxOwnerTables]int
 	}
 	counts := map[string]*count{}
 	for i := range list {
@@ -204,7 +204,7 @@ func checkPlace(ownerTables []OwnerTable, list []oddTarget) (p Place, targets in
 // without the ones that differ between nodes.
 func (o *oddTarget) groupingKey(without []string, partial bool) string {
 	if !partial || len(without) == 0 {
-		return string(AppendKeys(nil, []owner.Key{o.Key}))
+		return string(appendKeys(nil, []owner.Key{o.Key}))
 	}
 
 	b := labels.NewBuilder(o.Labels)
@@ -215,7 +215,7 @@ func (o *oddTarget) groupingKey(without []string, partial bool) string {
 // findDifferingLabels returns the labels in which the nodes' targets at one URL differ, and the
 // values of the first such label by node. It returns none if only one table has extra targets, which
 // are then simply missing from the others.
-func findDifferingLabels(ownerTables []OwnerTable, list []oddTarget) (names []string, values map[string][]string) {
+func findDifferingLabels(ownerTables []ownerTable, list []oddTarget) (names []string, values map[string][]string) {
 	own := map[int][]labels.Labels{} // labels of the partial targets, by table
 	for i := range list {
 		for n := range ownerTables {
@@ -286,7 +286,7 @@ func hasDifferentLists(lists map[int][]string) bool {
 
 // findNodesMissingTargets returns the nodes that lack a target in list, and have only the targets
 // that are common to all nodes.
-func findNodesMissingTargets(ownerTables []OwnerTable, list []oddTarget) (nodes []string) {
+func findNodesMissingTargets(ownerTables []ownerTable, list []oddTarget) (nodes []string) {
 	for n := range ownerTables {
 		var misses, hasExtra bool
 		for i := range list {
@@ -306,8 +306,8 @@ func findNodesMissingTargets(ownerTables []OwnerTable, list []oddTarget) (nodes 
 
 // findUnclusteredNodes returns the nodes that scrape all targets of a component that is clustered
 // on other nodes.
-func findUnclusteredNodes(ownerTables []OwnerTable) (nodes []string) {
-	shared := slices.ContainsFunc(ownerTables, func(b OwnerTable) bool { return b.clustered })
+func findUnclusteredNodes(ownerTables []ownerTable) (nodes []string) {
+	shared := slices.ContainsFunc(ownerTables, func(b ownerTable) bool { return b.clustered })
 	for _, b := range ownerTables {
 		if shared && !b.clustered && len(b.keys) > 0 {
 			nodes = append(nodes, b.Nodes...)

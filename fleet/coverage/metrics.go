@@ -1,4 +1,4 @@
-package report
+package coverage
 
 import (
 	"github.com/prometheus/client_golang/prometheus"

@@ -1,4 +1,4 @@
-package report
+package coverage
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/poll"
-	"github.com/divvy-collector/divvy/fleet/targets"
 )
 
 const (
@@ -51,13 +50,12 @@ type checker struct {
 	hasSeenRollout bool
 }
 
-func newChecker(cfg *Config, p *poll.Poller, local *targets.Local, briefs *briefExchange) *checker {
-	comparer := &targetComparer{cfg: cfg, poller: p, local: local}
+func newChecker(briefs *briefExchange, comparer *targetComparer) *checker {
 	return &checker{
-		cfg:      cfg,
+		cfg:      briefs.cfg,
 		briefs:   briefs,
 		coverage: newCoverageTracker(comparer),
-		pairs:    pairChecker{cfg: cfg, poller: p, local: local, comparer: comparer},
+		pairs:    pairChecker{cfg: briefs.cfg, poller: briefs.poller, local: briefs.local, comparer: comparer},
 	}
 }
 

@@ -1,4 +1,4 @@
-package report
+package coverage
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/coverage"
 )
 
 // A coverageTracker follows the disagreements within one group of nodes: the fleet, or a pair.
@@ -33,11 +32,11 @@ func (t *coverageTracker) dropVanished(digests map[string]*componentDigests) {
 type disagreement struct {
 	since       time.Time
 	gracePeriod time.Duration // how long a difference may last without being reported
-	compared    time.Time     // when OwnerTables were last compared; zero: never
+	compared    time.Time     // when owner tables were last compared; zero: never
 	cost        time.Duration // duration of that comparison
 	signature   string        // identifies the inputs of that comparison
 	discarded   int           // outdated comparisons in a row
-	judgement   coverage.Judgement
+	judgement   judgement
 	faults      map[string]*faultState // by URL
 }
 
@@ -114,7 +113,7 @@ func (d *disagreement) maybeCompare(ctx context.Context, comparer *targetCompare
 	case result.isOutdated && d.discarded < maxDiscarded:
 		d.discarded++
 	case ok:
-		d.recordComparison(result.Judgement, signature, now)
+		d.recordComparison(result.judgement, signature, now)
 		d.cost = comparer.cfg.Now().Sub(now)
 		d.discarded = 0
 	}
@@ -128,7 +127,7 @@ const maxDiscarded = 3
 // Targets that change constantly must not keep nodes busy.
 const compareBackoffFactor = 10
 
-// isComparisonDue reports whether OwnerTables may be compared now.
+// isComparisonDue reports whether owner tables may be compared now.
 func (d *disagreement) isComparisonDue(now time.Time) bool {
 	hasLasted := now.Sub(d.since) >= d.gracePeriod/2
 	isBackingOff := !d.compared.IsZero() && now.Sub(d.compared) < compareBackoffFactor*d.cost
@@ -145,7 +144,7 @@ func unownedSince(view owner.View, now time.Time) (since time.Time, isUnowned bo
 }
 
 // recordComparison stores the result of a comparison and updates the state of each fault.
-func (d *disagreement) recordComparison(j coverage.Judgement, signature string, now time.Time) {
+func (d *disagreement) recordComparison(j judgement, signature string, now time.Time) {
 	since := now
 	if d.compared.IsZero() {
 		since = d.since
@@ -168,7 +167,7 @@ func (d *disagreement) recordComparison(j coverage.Judgement, signature string, 
 
 // afterComparison returns the state of the fault at p after another comparison. s is the previous
 // state, or nil for a new fault.
-func (s *faultState) afterComparison(p *coverage.Place, since time.Time) *faultState {
+func (s *faultState) afterComparison(p *place, since time.Time) *faultState {
 	if s == nil {
 		return &faultState{since: since, values: p.Values, changes: map[string]int{}}
 	}

@@ -1,4 +1,4 @@
-package report
+package coverage
 
 import (
 	"context"
@@ -105,19 +105,19 @@ func (e *briefExchange) isSurveyor() bool {
 
 // findCheck returns the latest check of the whole cluster. If no surveyor responds with one, this node
 // stands in.
-func (r *Reporter) findCheck(polled poll.Result[fleet.Node]) checkResult {
-	own := r.lastCheck.Load()
+func (m *Monitor) findCheck(polled poll.Result[fleet.Node]) checkResult {
+	own := m.lastCheck.Load()
 	if own.scope == smallCluster {
 		return own
 	}
 
 	// Of two nodes that survey, the later one by name only stands in, and has had less time.
 	i := slices.IndexFunc(polled.Responses[1:], func(s poll.Response[fleet.Node]) bool {
-		hasPriority := own.scope == watchedPeers || s.Node < r.cfg.Self
+		hasPriority := own.scope == watchedPeers || s.Node < m.cfg.Self
 		return s.Value.Coverage != nil && hasPriority
 	})
 	if i < 0 {
-		r.briefs.standInUntil.Store(r.cfg.Now().Add(standInPeriod))
+		m.briefs.standInUntil.Store(m.cfg.Now().Add(standInPeriod))
 		return own
 	}
 
