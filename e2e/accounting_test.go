@@ -20,7 +20,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/testkit/testbed"
@@ -126,7 +126,7 @@ func newAccountingConfig(t *testing.T) *accountingConfig {
 	return c
 }
 
-func (d *divvy) fetchBalances() (balances report.Balances) {
+func (d *divvy) fetchBalances() (balances traffic.Balances) {
 	_, body := d.get("/api/v0/fleet/balance")
 	_ = json.Unmarshal([]byte(body), &balances) // the caller notices missing counts
 	return balances

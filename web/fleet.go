@@ -20,8 +20,8 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
-	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/targets"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/web/ui"
 )
@@ -45,7 +45,7 @@ type dropFinder interface {
 
 // A shapeSampler is a Fleet that lists the shapes of the series of all nodes.
 type shapeSampler interface {
-	SampleShapes(context.Context) report.Shapes
+	SampleShapes(context.Context) traffic.Shapes
 }
 
 // A surveyor is a Fleet that describes the metrics of all nodes.

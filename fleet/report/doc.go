@@ -1,35 +1,21 @@
 // Package report lets any node report on the whole fleet. Each node describes itself. The node that
-// receives a query polls its peers over the cluster port, waits for them for up to two seconds,
-// merges their responses, and lists the peers that did not respond, which are called silent.
+// receives a query polls its peers, merges their responses, and lists the peers that did not respond.
 //
 //	Config's functions ─► this node ─┐
-//	                                 ├─► merge ─► Fleet, Page, Detail, Event …
+//	                                 ├─► merge ─► fleet.Status, fleet.Event, LogPage …
 //	Config.Ask ─► each peer's Answer ┘
 //
-// Three results are derived from the responses: coverage, whether each target of each component is
-// scraped by exactly one node (package coverage); drift, whether all nodes run the same
-// configuration; and the verdict, a list of all problems as sentences. Run updates the first two in
-// the background, and records a timeline of cluster events. Package poll has the protocol.
+// A Reporter connects parts that own their state. Each package imports only earlier ones.
 //
-// # History of the signals
+//	fleet     Observer        this node's events and problems, and the verdict
+//	poll      Poller          the requests to peers
+//	targets   Local, Finder   this node's targets, and those of the fleet
+//	coverage  Monitor         whether each target has one owner, and all nodes one configuration
+//	traffic   Meter           items, series and their history
 //
-// A node saves its part of the overview's chart every minute and when it stops, and one peer keeps a
-// copy (signals_history.go, signals_copies.go). A part is missing shortly before a crash, or if both
-// copies are gone. Each point has the share of missing nodes, so that the page can estimate their
-// rates from those of the others.
+// The Reporter itself assembles the status, and answers the queries about events, logs, the history of
+// endpoints, live data, and the path of a series or a line. Run must be running for coverage, drift and
+// events to be current.
 //
-// # Parts
-//
-// A Reporter passes queries and the requests of peers to parts that own their state. They read the
-// same Config, and none of them calls the Reporter's methods.
-//
-//	logReporter      lists log sources, and the logs that dead nodes leave unread
-//	volumeMeter      measures and samples the data that this node sends
-//	copyStore        keeps the history of the signals of nodes that crash or leave
-//
-// # Invariants
-//
-// Invariant: a silent node is reported, and delays no query beyond the deadline.
-//
-// Invariant: concurrent identical queries share one poll.
+// Invariant: no part calls the Reporter, except through the functions that it is given.
 package report

@@ -35,7 +35,7 @@ func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
 				n := w.Nodes[name]
 				n.IsClustered = false
 				n.Status.Addr = name + ":1"
-				n.cfg.Fingerprints = func() []duplicates.Set { return duplicates.Collect(component, list) }
+				n.cfg.Traffic.Fingerprints = func() []duplicates.Set { return duplicates.Collect(component, list) }
 				n.applyConfig()
 			}
 			w.SetTargets(func(string) []string { return fleettest.NewAddresses(1) })

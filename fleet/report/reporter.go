@@ -2,11 +2,10 @@ package report
 
 import (
 	"context"
-	"iter"
+	"errors"
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
@@ -15,130 +14,90 @@ import (
 	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/fleet/targets"
-	"github.com/divvy-collector/divvy/telemetry/duplicates"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
-// Config holds the data sources of a Reporter. The functions return data from memory and must be
-// safe for concurrent use. A nil function provides no data.
+// Config holds the data sources of a Reporter. Its functions are like those of fleet.Env.
 type Config struct {
 	fleet.Env
-
-	// New sets the Env of the parts.
-	Targets  targets.Config
-	Coverage coverage.Config
-
 	Cluster string // name of the cluster
 
-	Describe func() fleet.Node // this node; the Reporter sets Targets, Events, Problems and Notes
+	// New sets the Env of these parts.
+	Targets  targets.Config
+	Coverage coverage.Config
+	Traffic  traffic.Config
 
-	Queues    func() []status.Endpoint // as in Describe, but cheaper
-	Histories func() []History         // of all endpoints
-	Sources   func() []status.Source   // of logs
-	Losses    func() []status.Loss     // of logs
-
-	Balances     func(accounting.Query) []accounting.Balance
-	AddVolume    func(b *volume.Builder, component string) // of that component, or of all
-	Taps         *tap.Hub
-	SampleSeries func(limit int) []volume.Sample
-	ReadsLogs    func() bool // whether a component has Sources
-
-	// Snapshots yields the active series of that component, or of all, with the component's ID.
-	Snapshots func(component string) iter.Seq2[string, volume.Snapshot]
-
-	// Fingerprints returns the sets of the unshared targets of all components.
-	Fingerprints func() []duplicates.Set
-
-	// IsHostDeleted reports whether the Kubernetes node with an owner.HostKey has been deleted.
-	IsHostDeleted func(owner.Key) bool
-
-	// Abandoned returns Node.Abandoned, and is cheaper than Describe.
-	Abandoned func() []status.AbandonedQueue
-
-	// IsRelay reports whether a component sends its items to the nodes of this cluster.
-	IsRelay func(component string) bool
-
-	// Follow returns this node's part of Why. Like Try, it may send requests to targets.
-	Follow func(context.Context, explain.Query) explain.Report
-
-	// Ask and Watched are as in poll.Config. Ask must call Answer on the peer.
+	// These fields are as in poll.Config. Ask must call Answer on the peer.
 	Ask     func(ctx context.Context, node string, body []byte) ([]byte, error)
 	Watched func() []string
 
-	// Busy returns the nodes that the loans with the given effective time relieve, busiest first.
-	Busy func(date time.Time) []string
+	// These fields are as in fleet.Config.
+	Describe      func() fleet.Node
+	Queues        func() []status.Endpoint
+	IsHostDeleted func(owner.Key) bool
+	Busy          func(date time.Time) []string
 
-	// History is the result of EncodeHistory or EncodeCheckpoint in the previous process of this node.
-	History []byte
+	Histories func() []History       // of all endpoints
+	Sources   func() []status.Source // of logs
+	Losses    func() []status.Loss   // of logs
+	ReadsLogs func() bool            // whether a component has Sources
+	Taps      *tap.Hub               // nil: this node has no live data
+
+	// Follow returns this node's part of Why. It may send requests to targets.
+	Follow func(context.Context, explain.Query) explain.Report
 }
 
 // A Reporter reports on the whole fleet from this node. It is safe for concurrent use.
 type Reporter struct {
+	// These parts answer the queries about targets and traffic.
 	*targets.Finder
+	*traffic.Meter
 
-	Observer *fleet.Observer // of this node
+	Observer *fleet.Observer // this node's events and problems
 	Local    *targets.Local  // this node's targets
 
-	cfg Config
-
-	poller     *poll.Poller
-	monitor    *coverage.Monitor
-	duplicates *duplicateFinder
-	logs       *logReporter
-	volume     *volumeMeter
-	proposer   *proposer
-
-	earlier savedHistory // of the previous process
-	started time.Time
-	copies  copyStore
+	cfg     Config
+	poller  *poll.Poller
+	monitor *coverage.Monitor
+	logs    *logReporter
 
 	nodes      poll.Cached[poll.Result[fleet.Node]]
 	jobs       poll.Cached[[]fleet.Job]
-	signals    poll.Cached[Signals]
 	eventLists poll.Cached[[][]fleet.Event] // events of each node
 	refresh    chan struct{}                // signals Run to poll the nodes again
 }
 
 // New returns a Reporter. It sends no request until a method is called.
 func New(cfg Config) *Reporter {
-	cfg.Env = cfg.WithDefaults()
+	env := cfg.WithDefaults()
+	cfg.Env = env
+	cfg.Targets.Env = env
+	cfg.Coverage.Env = env
+	cfg.Traffic.Env = env
 
 	r := &Reporter{cfg: cfg, refresh: make(chan struct{}, 1)}
-	r.started = cfg.Now()
-	r.earlier = decodeHistory(cfg.History, cfg.Now())
-	r.copies.copies = keepLatestCopies(r.earlier.Copies, cfg.Now())
-	r.createParts()
-
-	return r
-}
-
-// createParts creates each part after the parts that it uses.
-func (r *Reporter) createParts() {
-	cfg := &r.cfg
-	r.poller = poll.New(poll.Config{Env: cfg.Env, Ask: cfg.Ask, Watched: cfg.Watched})
-	r.volume = &volumeMeter{cfg: cfg}
-	r.proposer = &proposer{meter: r.volume, poller: r.poller}
-
-	cfg.Targets.Env = cfg.Env
+	r.poller = poll.New(poll.Config{Env: env, Ask: cfg.Ask, Watched: cfg.Watched})
 	r.Local = targets.NewLocal(cfg.Targets)
-	cfg.Coverage.Env = cfg.Env
-	r.monitor = coverage.NewMonitor(cfg.Coverage, r.Local, r.poller)
+	r.logs = &logReporter{cfg: &r.cfg, poller: r.poller}
+
 	r.Observer = fleet.NewObserver(fleet.Config{
-		Env:           cfg.Env,
+		Env:           env,
 		Describe:      cfg.Describe,
 		Queues:        cfg.Queues,
 		TargetSummary: cfg.Targets.TargetSummary,
-		Sources:       func() []status.Source { return r.logs.listSources() },
+		Sources:       r.logs.listSources,
 		LocateShared:  r.Local.LocateShared,
 		FindSkipped:   r.Local.FindSkippedTargets,
 		IsHostDeleted: cfg.IsHostDeleted,
 		Busy:          cfg.Busy,
 	})
-	r.duplicates = &duplicateFinder{cfg: cfg, poller: r.poller}
-	r.logs = &logReporter{cfg: cfg, poller: r.poller, observer: r.Observer}
+	r.logs.observer = r.Observer
 
 	r.Finder = targets.NewFinder(r.Local, r.poller, r.Observer)
+	r.monitor = coverage.NewMonitor(cfg.Coverage, r.Local, r.poller)
+	r.Meter = traffic.NewMeter(cfg.Traffic, r.poller, r.Observer.HistoryView)
+	return r
 }
 
 // Node returns the status of this node.
@@ -160,7 +119,7 @@ func (r *Reporter) describeSelf() fleet.Node {
 	}
 
 	r.Local.AddTo(&n)
-	r.monitor.AddToNode(&n, r.earlier.Config)
+	r.monitor.AddToNode(&n, r.PreviousConfig())
 
 	covered, drift := r.monitor.Latest()
 	r.Observer.Complete(&n, covered, drift)
@@ -174,7 +133,7 @@ func (r *Reporter) Fleet(ctx context.Context) fleet.Status {
 		ctx := poll.DetachContext(ctx)
 		polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantNode}, r.Node)
 		r.monitor.FetchDifferences(ctx, polled)
-		r.duplicates.update(ctx, polled.Values())
+		r.Duplicates().Update(ctx, polled.Values())
 		return polled
 	})
 	return r.buildStatus(polled)
@@ -199,7 +158,7 @@ func (r *Reporter) buildStatus(polled poll.Result[fleet.Node]) fleet.Status {
 	f := fleet.NewStatus(r.cfg.Env, polled.Values(), polled.Silent)
 	f.Cluster = r.cfg.Cluster
 	r.monitor.AddToStatus(&f, polled)
-	f.Judge(slices.Concat(r.duplicates.listProblems(), f.ListOutdatedProblems())...)
+	f.Judge(slices.Concat(r.Duplicates().ListProblems(), f.ListOutdatedProblems())...)
 	return f
 }
 
@@ -215,4 +174,33 @@ func (r *Reporter) Events(ctx context.Context) []fleet.Event {
 func (r *Reporter) listLocalEvents() []fleet.Event {
 	r.describeSelf()
 	return fleet.NonNil(append(r.Observer.ListEvents(), r.Observer.ListProblemEvents()...))
+}
+
+// Answer handles a peer's request and returns the encoded response. See Config.Ask.
+func (r *Reporter) Answer(ctx context.Context, peer string, body []byte) ([]byte, error) {
+	return poll.Serve(ctx, peer, body, r.handleRequest, r.Finder.Answer, r.monitor.Answer, r.Meter.Answer)
+}
+
+// handleRequest returns the response to a request that no part handles.
+func (r *Reporter) handleRequest(ctx context.Context, req poll.Request) (any, error) {
+	switch req.Want {
+	case poll.WantNode:
+		return r.Node(), nil
+	case poll.WantEvents:
+		return r.listLocalEvents(), nil
+	case poll.WantHistory:
+		return r.listLocalHistories(), nil
+	case poll.WantLogs:
+		if req.Logs == nil {
+			return nil, errors.New("a list of logs needs a query")
+		}
+		return r.logs.buildLocalPage(*req.Logs), nil
+	case poll.WantWhy:
+		return r.followHere(ctx, req.Why), nil
+	case poll.WantTap:
+		return r.pollTapHere(req.Tap)
+	case poll.WantLocalLogs:
+		return r.logs.listLocalLogs(), nil
+	}
+	return nil, poll.ErrUnknown
 }

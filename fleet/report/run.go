@@ -15,7 +15,7 @@ func (r *Reporter) Run(ctx context.Context) {
 		r.Finder.Run(ctx, r.monitor.ArePeersUp, func() { r.describeSelf() })
 	})
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
-	wg.Go(func() { r.followNeighbour(ctx) })
+	wg.Go(func() { r.Meter.Run(ctx) })
 	wg.Go(func() { r.monitor.Run(ctx) })
 	defer wg.Wait()
 

@@ -336,7 +336,7 @@ func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
 
 		cfg := a.cfg
 		cfg.Registry = nil
-		cfg.History, _ = a.EncodeHistory()
+		cfg.Traffic.History, _ = a.EncodeHistory()
 		f(a.Reporter, false)
 		f(New(cfg), false)
 

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -56,7 +56,7 @@ func (s State) IsSampled() bool {
 }
 
 // CheckQueries sets p.Queries. running is the state that p was computed from.
-func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shapes) {
+func (p *Plan) CheckQueries(set *queries.Set, running State, shapes traffic.Shapes) {
 	impact := newImpact(p, running.IsSampled())
 	inputs := inputIndex{
 		router:    p.router,
@@ -105,7 +105,7 @@ func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shape
 }
 
 // listMissingSeries returns the reasons why new rules may affect series that are not known.
-func listMissingSeries(running State, shapes report.Shapes) (reasons []string) {
+func listMissingSeries(running State, shapes traffic.Shapes) (reasons []string) {
 	reasons = running.describeSilent()
 	if running.IsSampled() && !shapes.IsComplete {
 		reasons = append(reasons, "The sample of series may lack some metrics: a node has not listed all of them.")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/components/prometheus"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -93,7 +93,7 @@ func newState(t *testing.T, running chain) State {
 }
 
 // check returns whether the plan passes, and its verdicts other than "not used".
-func check(t *testing.T, running State, next chain, shapes report.Shapes, query string) string {
+func check(t *testing.T, running State, next chain, shapes traffic.Shapes, query string) string {
 	path := filepath.Join(t.TempDir(), "rules.yaml")
 	if err := os.WriteFile(path, fmt.Appendf(nil, "expr: %q", query), 0o600); err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ var byPod = aggregateRule{Match: "a_total", Without: []string{"pod"}}
 func TestNewRulesAreCheckedAgainstQueries(t *testing.T) {
 	f := func(running, next chain, query, want string) {
 		t.Helper()
-		if got := check(t, newState(t, running), next, report.Shapes{}, query); got != want {
+		if got := check(t, newState(t, running), next, traffic.Shapes{}, query); got != want {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}
@@ -176,7 +176,7 @@ func TestRunningAggregatesDoNotHideChanges(t *testing.T) {
 		sample := volume.Sample{Component: "out", Total: 1, Series: []labels.Labels{output}}
 
 		state := State{Model: running.buildModel(t), Series: []volume.Sample{sample}}
-		if got := check(t, state, next, report.Shapes{}, query); got != want {
+		if got := check(t, state, next, traffic.Shapes{}, query); got != want {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}
@@ -207,7 +207,7 @@ func TestLostTargetMayChangeAggregates(t *testing.T) {
 	}
 
 	const want = "false; lost targets: unknown"
-	if got := check(t, running, chain{}, report.Shapes{}, safeQuery); got != want {
+	if got := check(t, running, chain{}, traffic.Shapes{}, safeQuery); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -246,7 +246,7 @@ func TestComponentWritesTheSeriesThatProposalsAnnounce(t *testing.T) {
 }
 
 func TestSampleDoesNotHideAffectedSeries(t *testing.T) {
-	f := func(next chain, shapes report.Shapes, query, want string) {
+	f := func(next chain, shapes traffic.Shapes, query, want string) {
 		t.Helper()
 		running := newState(t, chain{})
 		running.Series[0].Total = 1e6
@@ -255,11 +255,11 @@ func TestSampleDoesNotHideAffectedSeries(t *testing.T) {
 		}
 	}
 	rare := volume.Sample{Component: "out", Series: []labels.Labels{labels.FromStrings("__name__", "rare", "code", "200")}}
-	shapes := report.Shapes{Samples: []volume.Sample{rare}, IsComplete: true}
+	shapes := traffic.Shapes{Samples: []volume.Sample{rare}, IsComplete: true}
 
 	f(chain{relabel: dropCodes}, shapes, "g", "true")
 	f(chain{relabel: dropCodes}, shapes, "rare", "false; relabel, rule 1: unknown")
-	f(chain{relabel: dropCodes}, report.Shapes{}, "rare", "false; effects that are not computed: unknown")
+	f(chain{relabel: dropCodes}, traffic.Shapes{}, "rare", "false; effects that are not computed: unknown")
 	f(chain{relabel: dropZone}, shapes, safeQuery, "false; relabel, rule 1: unknown")
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/components/prometheus"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -48,7 +48,7 @@ func TestRulesAreCheckedWithTheirInputsAndEachOther(t *testing.T) {
 			labels.FromStrings("__name__", "b_total", "job", "j", "pod", "1"),
 			labels.FromStrings("__name__", "c_total", "job", "other", "pod", "1"))
 
-		if got := check(t, state, next, report.Shapes{}, query); got != want {
+		if got := check(t, state, next, traffic.Shapes{}, query); got != want {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}

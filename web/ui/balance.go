@@ -7,34 +7,34 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
 // Accounts is a Fleet that adds up the balances and the volume of all nodes.
 type Accounts interface {
-	Balances(ctx context.Context, q accounting.Query) report.Balances
-	Volume(ctx context.Context, q volume.Query) (report.Volume, error)
+	Balances(ctx context.Context, q accounting.Query) traffic.Balances
+	Volume(ctx context.Context, q volume.Query) (traffic.Volume, error)
 }
 
 // fetchBalances returns the balances of the fleet if available, and otherwise this node's.
-func (u *UI) fetchBalances(ctx context.Context, q accounting.Query) report.Balances {
+func (u *UI) fetchBalances(ctx context.Context, q accounting.Query) traffic.Balances {
 	if fleet, ok := u.cfg.Fleet.(Accounts); ok {
 		return fleet.Balances(ctx, q)
 	}
 	q = q.Normalize(u.cfg.Now())
-	return report.Balances{Nodes: 1, Window: q.Window, Components: u.cfg.Pipeline.ListBalances(q)}
+	return traffic.Balances{Nodes: 1, Window: q.Window, Components: u.cfg.Pipeline.ListBalances(q)}
 }
 
 // A balanceSection is the part of a component's page that shows its accounts.
 type balanceSection struct {
-	report.Balances
+	traffic.Balances
 	Rows     []accounting.Account
 	Failures []accounting.Account // the rows with a last error
 	Plots    []plot
 }
 
-func newBalanceSection(balances report.Balances) balanceSection {
+func newBalanceSection(balances traffic.Balances) balanceSection {
 	s := balanceSection{Balances: balances}
 	for _, b := range balances.Components {
 		s.Rows = slices.Concat(b.Totals, hideEndpointHashes(b.Steps))

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/web/ui/graphlayout"
@@ -31,7 +31,7 @@ type graphPage struct {
 	Omitted int // healthy components for which the overview has no room
 	Rows    []graphRow
 	Pager   pager // of Rows
-	Fleet   report.Balances
+	Fleet   traffic.Balances
 	Windows []selectOption
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 )
 
 // overviewPage is the model of the start page.
@@ -19,7 +19,7 @@ type overviewPage struct {
 	Problems problemList
 	Summary  string // of coverage and configuration, for a fleet without problems
 	Notes    []fleet.Problem
-	Signals  report.Signals
+	Signals  traffic.Signals
 	Cards    []signalCard
 	Graph    graphPage
 	Nodes    nodeTiles
@@ -39,8 +39,8 @@ func (u *UI) overviewModel(r *http.Request) (any, error) {
 	q := accounting.Query{Window: max(time.Minute, findMinWindow(all))}
 
 	// Each poll waits for a silent node, so they run at the same time.
-	var signals report.Signals
-	var balances report.Balances
+	var signals traffic.Signals
+	var balances traffic.Balances
 	var polls sync.WaitGroup
 	polls.Go(func() { signals = u.fetchSignals(ctx) })
 	polls.Go(func() { balances = u.fetchBalances(ctx, q) })

@@ -4,23 +4,23 @@ import (
 	"context"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 )
 
 // A SignalReporter is a Fleet that adds up the throughput of each signal over all nodes.
 type SignalReporter interface {
-	Signals(ctx context.Context) report.Signals
+	Signals(ctx context.Context) traffic.Signals
 }
 
 // fetchSignals returns the signals of the fleet if available, and otherwise this node's.
-func (u *UI) fetchSignals(ctx context.Context) report.Signals {
+func (u *UI) fetchSignals(ctx context.Context) traffic.Signals {
 	if fleet, ok := u.cfg.Fleet.(SignalReporter); ok {
 		return fleet.Signals(ctx)
 	}
 
 	q := accounting.Query{WithIntervals: true}.Normalize(u.cfg.Now())
 	own := accounting.SumSignals(u.cfg.Pipeline.ListBalances(q), q.End, u.cfg.Pipeline.IsRelay)
-	return report.Signals{Nodes: 1, Window: q.Window, Signals: accounting.MergeSignals([][]accounting.Signal{own})}
+	return traffic.Signals{Nodes: 1, Window: q.Window, Signals: accounting.MergeSignals([][]accounting.Signal{own})}
 }
 
 // A signalCard shows the throughput of one signal.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/selector"
@@ -16,7 +16,7 @@ import (
 
 // A volumePage shows where the series and bytes of the fleet come from.
 type volumePage struct {
-	report.Volume
+	traffic.Volume
 	Link       pageURL
 	Components []selectOption
 	Limits     []selectOption

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
@@ -168,7 +168,7 @@ func (f *plannedFleet) listFailed(p *plan.Plan, running plan.State) string {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p.CheckQueries(set, running, report.Shapes{})
+	p.CheckQueries(set, running, traffic.Shapes{})
 	if !p.Queries.Passes() {
 		failed = append(failed, "queries")
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 )
 
 // completeTimeout limits the request that a shell completion makes.
@@ -57,7 +57,7 @@ func (s *session) completeComponent(cmd *cobra.Command, args []string, _ string)
 	ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
 	defer cancel()
 
-	var balances report.Balances
+	var balances traffic.Balances
 	if _, err := s.client.getJSON(ctx, apiRequest{path: "balance"}, &balances); err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

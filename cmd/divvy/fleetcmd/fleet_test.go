@@ -21,6 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/targets"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/testkit/script"
 )
 
@@ -75,7 +76,7 @@ func TestStoredResponsesMatchTheAPI(t *testing.T) {
 	f("coverage", new([]fleet.Coverage))
 	f("events", new([]fleet.Event))
 	f("logs", new(report.LogPage))
-	f("volume", new(report.Volume))
+	f("volume", new(traffic.Volume))
 }
 
 // No response causes a panic.

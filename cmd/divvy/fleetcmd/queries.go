@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/try/plan"
 	"github.com/divvy-collector/divvy/try/queries"
 	"github.com/divvy-collector/divvy/try/querysource"
@@ -84,7 +84,7 @@ func (o queryOptions) readAcceptances() ([]queries.Acceptance, error) {
 }
 
 // fetchShapes returns the shapes of all series if the state has only a sample.
-func (s *session) fetchShapes(ctx context.Context, running plan.State) (shapes report.Shapes, err error) {
+func (s *session) fetchShapes(ctx context.Context, running plan.State) (shapes traffic.Shapes, err error) {
 	if !running.IsSampled() {
 		return shapes, nil
 	}

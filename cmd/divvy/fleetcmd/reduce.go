@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/base/atomicfile"
 	"github.com/divvy-collector/divvy/deploy/mixin"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/try/queries"
@@ -70,7 +70,7 @@ func (s *session) writeReduction(ctx context.Context, largest apiRequest, result
 		Files:     set.Files,
 		Checks:    []proposedRule{},
 		Reduction: &result,
-		Proposals: &report.Proposals{},
+		Proposals: &traffic.Proposals{},
 	}
 	if _, err := s.client.getJSON(ctx, largest, &out.Volume); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 )
 
 // newTop returns divvy fleet top.
@@ -35,7 +35,7 @@ func newTop(s *session) *cobra.Command {
 			q := apiRequest{path: "balance", params: url.Values{"component": args, "window": {window.String()}}}
 			switch {
 			case s.json:
-				return fetchAndShow(cmd.Context(), s, q, func(printer, apiResponse, report.Balances) bool { return true })
+				return fetchAndShow(cmd.Context(), s, q, func(printer, apiResponse, traffic.Balances) bool { return true })
 			case once || s.newPrinter().columns == 0:
 				return s.showBalancesOnce(cmd.Context(), q)
 			}
@@ -136,7 +136,7 @@ func (s *session) fetchSteps(ctx context.Context, b accounting.Balance) []accoun
 		return b.Steps
 	}
 
-	var detail report.Balances
+	var detail traffic.Balances
 	_, err := s.client.getJSON(ctx, apiRequest{path: "balance", params: url.Values{"component": {b.Component}}}, &detail)
 	if err != nil || len(detail.Components) == 0 {
 		return nil

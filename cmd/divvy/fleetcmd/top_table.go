@@ -9,13 +9,13 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 )
 
 // A topView is the content of divvy fleet top.
 type topView struct {
 	at         time.Time
-	balances   report.Balances
+	balances   traffic.Balances
 	fleet      fleet.Status      // empty if the status is not known
 	stepErrors map[string]string // the last error of a step, by component
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/humanize"
-	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/try/queries"
 	"github.com/divvy-collector/divvy/try/reduce"
@@ -88,7 +88,7 @@ func (s *session) runVolume(ctx context.Context, o volumeOptions, selectors []st
 		return s.proposeRules(ctx, req, nil)
 	}
 
-	return fetchAndShow(ctx, s, req, func(p printer, _ apiResponse, v report.Volume) bool {
+	return fetchAndShow(ctx, s, req, func(p printer, _ apiResponse, v traffic.Volume) bool {
 		if o.By != "" {
 			v.Labels = nil
 		}
@@ -99,7 +99,7 @@ func (s *session) runVolume(ctx context.Context, o volumeOptions, selectors []st
 
 // A checkedVolume is the output of --queries with --json.
 type checkedVolume struct {
-	report.Volume
+	traffic.Volume
 	Files  []*queries.File `json:"queryFiles"`
 	Checks []proposedRule  `json:"checks"`
 
@@ -108,7 +108,7 @@ type checkedVolume struct {
 
 // proposeRules prints a node's proposals for the largest metrics, with the verdicts of set, which may be nil.
 func (s *session) proposeRules(ctx context.Context, req apiRequest, set *queries.Set) error {
-	var v report.Volume
+	var v traffic.Volume
 	resp, err := s.client.getJSON(ctx, req, &v)
 	switch {
 	case err != nil:
@@ -138,7 +138,7 @@ func (s *session) proposeRules(ctx context.Context, req apiRequest, set *queries
 	return nil
 }
 
-func showVolume(p printer, v report.Volume, withRules bool) {
+func showVolume(p printer, v traffic.Volume, withRules bool) {
 	p.warnSilent(v.Silent)
 	if len(v.Tables) == 0 {
 		p.printLine("No series, lines or OTLP data that the fleet sends match this query.")

@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/fleet/targets"
+	"github.com/divvy-collector/divvy/fleet/traffic"
 	"github.com/divvy-collector/divvy/pipeline/cleanup"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -36,9 +37,11 @@ func (c *Collector) newReporter() *report.Reporter {
 		sweeper:   c.sweeper,
 	}
 	cfg := report.Config{
-		Self:    c.cfg.Cluster.Node.Name,
-		Cluster: c.cfg.Cluster.Node.Cluster,
-		View:    c.cluster.view(),
+		Self:       c.cfg.Cluster.Node.Name,
+		Cluster:    c.cfg.Cluster.Node.Cluster,
+		View:       c.cluster.view(),
+		ConfigHash: c.loader.configHash,
+		Registry:   c.registry,
 
 		Targets: targets.Config{
 			List:              c.inventory.listTargets,
@@ -53,26 +56,26 @@ func (c *Collector) newReporter() *report.Reporter {
 			Try:               c.inventory.tryTarget,
 		},
 		Coverage: coverage.Config{ConfigText: c.loader.readConfigText},
+		Traffic: traffic.Config{
+			Targets:      c.inventory.listTargets,
+			Balances:     c.pipeline.ListBalances,
+			IsRelay:      c.pipeline.IsRelay,
+			AddVolume:    c.inventory.addVolume,
+			SampleSeries: c.inventory.sampleSeries,
+			Snapshots:    c.inventory.listSnapshots,
+			Fingerprints: c.inventory.listFingerprints,
+			History:      c.readHistory(),
+			Abandoned:    func() []status.AbandonedQueue { return c.sweeper.Result().Abandoned },
+		},
 
-		Describe:     describer.describeNode,
-		ConfigHash:   c.loader.configHash,
-		Fingerprints: c.inventory.listFingerprints,
-		Queues:       c.inventory.listEndpoints,
-		Histories:    c.inventory.listHistories,
-		Sources:      c.inventory.listLogSources,
-		Losses:       c.inventory.listLosses,
-		Balances:     c.pipeline.ListBalances,
-		IsRelay:      c.pipeline.IsRelay,
-		AddVolume:    c.inventory.addVolume,
-		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed, c.inventory.hasMetricNames),
-		SampleSeries: c.inventory.sampleSeries,
-		Snapshots:    c.inventory.listSnapshots,
-		ReadsLogs:    c.inventory.readsLogs,
-		Follow:       c.newFollower(),
-		History:      c.readHistory(),
-		Registry:     c.registry,
-
-		Abandoned: func() []status.AbandonedQueue { return c.sweeper.Result().Abandoned },
+		Describe:  describer.describeNode,
+		Queues:    c.inventory.listEndpoints,
+		Histories: c.inventory.listHistories,
+		Sources:   c.inventory.listLogSources,
+		Losses:    c.inventory.listLosses,
+		Taps:      tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed, c.inventory.hasMetricNames),
+		ReadsLogs: c.inventory.readsLogs,
+		Follow:    c.newFollower(),
 	}
 
 	node := c.cluster.node

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"encoding/json"
@@ -24,24 +24,24 @@ type savedHistory struct {
 const maxDowntime = 10 * time.Minute
 
 // EncodeHistory returns Config.History for the next process. The components must have stopped.
-func (r *Reporter) EncodeHistory() ([]byte, error) {
-	now := r.cfg.Now()
+func (m *Meter) EncodeHistory() ([]byte, error) {
+	now := m.cfg.Now()
 	end := now.Truncate(accounting.ShortInterval).Add(accounting.ShortInterval)
-	own := r.sumLocalSignals(accounting.Query{End: end})
+	own := m.sumLocalSignals(accounting.Query{End: end})
 
 	h := savedHistory{Since: own.Since, Stopped: now, Signals: own.Signals, Sizes: own.Sizes, Copies: own.Copies}
-	if r.cfg.ConfigHash != nil {
-		h.Config = r.cfg.ConfigHash()
+	if m.cfg.ConfigHash != nil {
+		h.Config = m.cfg.ConfigHash()
 	}
 	return json.Marshal(h)
 }
 
 // EncodeCheckpoint returns Config.History for the next process, in case this one crashes. It has only
 // copies, because the next process cannot continue a history whose end is missing.
-func (r *Reporter) EncodeCheckpoint() ([]byte, error) {
-	q := accounting.Query{}.Normalize(r.cfg.Now())
-	own := r.sumLocalSignals(q)
-	return json.Marshal(savedHistory{Copies: append(own.Copies, newHistoryCopy(r.cfg.Self, own, q.End))})
+func (m *Meter) EncodeCheckpoint() ([]byte, error) {
+	q := accounting.Query{}.Normalize(m.cfg.Now())
+	own := m.sumLocalSignals(q)
+	return json.Marshal(savedHistory{Copies: append(own.Copies, newHistoryCopy(m.cfg.Self, own, q.End))})
 }
 
 // decodeHistory returns a history that begins now if data is empty, damaged or out of date.
@@ -66,17 +66,17 @@ type clusterSize struct {
 
 // listClusterSizes returns the size of the cluster in each interval for which this node has a history,
 // and in which it served.
-func (r *Reporter) listClusterSizes(end time.Time) (list []clusterSize) {
-	view := r.Observer.HistoryView()
+func (m *Meter) listClusterSizes(end time.Time) (list []clusterSize) {
+	view := m.historyView()
 	for _, i := range accounting.ListIntervals(end) {
-		saved := slices.IndexFunc(r.earlier.Sizes, func(s clusterSize) bool { return s.At == i.At.Unix() })
+		saved := slices.IndexFunc(m.earlier.Sizes, func(s clusterSize) bool { return s.At == i.At.Unix() })
 		serving := listServing(view, i)
 
 		switch {
-		case i.Start().Before(r.earlier.Since):
+		case i.Start().Before(m.earlier.Since):
 		case saved >= 0:
-			list = append(list, r.earlier.Sizes[saved])
-		case slices.Contains(serving, r.cfg.Self):
+			list = append(list, m.earlier.Sizes[saved])
+		case slices.Contains(serving, m.cfg.Self):
 			list = append(list, clusterSize{i.At.Unix(), len(serving)})
 		}
 	}

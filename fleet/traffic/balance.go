@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -19,10 +19,10 @@ type Balances struct {
 }
 
 // Balances returns the balances that q selects.
-func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
-	q = q.Normalize(r.cfg.Now())
+func (m *Meter) Balances(ctx context.Context, q accounting.Query) Balances {
+	q = q.Normalize(m.cfg.Now())
 	req := poll.Request{Want: poll.WantBalance, Balance: q}
-	polled := poll.All(ctx, r.poller, req, func() []accounting.Balance { return r.listBalances(q) })
+	polled := poll.All(ctx, m.poller, req, func() []accounting.Balance { return m.listBalances(q) })
 
 	return Balances{
 		Nodes:      len(polled.Responses),
@@ -32,19 +32,19 @@ func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
 	}
 }
 
-func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
-	if r.cfg.Balances == nil {
+func (m *Meter) listBalances(q accounting.Query) []accounting.Balance {
+	if m.cfg.Balances == nil {
 		return nil
 	}
 
-	now := r.cfg.Now()
-	span := r.findRateSpan(q, now)
-	share := min(1, r.findUptime(now).Seconds()/span.Seconds())
+	now := m.cfg.Now()
+	span := m.findRateSpan(q, now)
+	share := min(1, m.findUptime(now).Seconds()/span.Seconds())
 
-	list := r.cfg.Balances(q)
+	list := m.cfg.Balances(q)
 	for _, b := range list {
 		b.ScaleRates(share)
-		b.EditFailures(func(f *accounting.Failure) { f.Node = r.cfg.Self })
+		b.EditFailures(func(f *accounting.Failure) { f.Node = m.cfg.Self })
 	}
 	return list
 }
@@ -52,17 +52,17 @@ func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
 // findRateSpan returns the time over which this node averages its rates: the window, unless no node has
 // served for that long. All nodes use about the same time, so that the sum does not overstate the
 // backlog that a new process works off in its first seconds.
-func (r *Reporter) findRateSpan(q accounting.Query, now time.Time) time.Duration {
-	longest := r.findUptime(now)
-	for _, m := range r.Observer.HistoryView().Members() {
-		if m.Serves(now) && !m.From.IsZero() {
-			longest = max(longest, now.Sub(m.From))
+func (m *Meter) findRateSpan(q accounting.Query, now time.Time) time.Duration {
+	longest := m.findUptime(now)
+	for _, member := range m.historyView().Members() {
+		if member.Serves(now) && !member.From.IsZero() {
+			longest = max(longest, now.Sub(member.From))
 		}
 	}
 	return min(longest, q.Normalize(now).Window)
 }
 
 // findUptime returns the age of this process, and at least a second.
-func (r *Reporter) findUptime(now time.Time) time.Duration {
-	return max(now.Sub(r.started), time.Second)
+func (m *Meter) findUptime(now time.Time) time.Duration {
+	return max(now.Sub(m.started), time.Second)
 }

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -26,19 +26,19 @@ func TestProposalsNameNodesThatFailToCount(t *testing.T) {
 			node.cfg.Snapshots = func(string) iter.Seq2[string, volume.Snapshot] {
 				return func(yield func(string, volume.Snapshot) bool) { yield("out", table.TakeSnapshot()) }
 			}
-			node.applyConfig()
 		}
 
 		a := w.Nodes["a"]
-		a.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
+		failing := w.Nodes["failing"]
+		answer := failing.OnRequest
+		failing.OnRequest = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
 			var req poll.Request
 			_ = json.Unmarshal(body, &req)
-			if peer == "failing" && req.Want != poll.WantVolume {
+			if req.Want != poll.WantVolume {
 				body = []byte(`{"want": "unknown"}`)
 			}
-			return a.Send(ctx, peer, body)
+			return answer(ctx, peer, body)
 		}
-		a.applyConfig()
 
 		got, err := a.Volume(t.Context(), volume.Query{Selector: "a_total", Propose: true})
 		if err != nil {

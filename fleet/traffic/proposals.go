@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -22,7 +22,7 @@ type Proposals struct {
 // families and their labels, and the second counts the series that would remain. It caches the last
 // result, so that an open page costs little.
 type proposer struct {
-	meter  *volumeMeter
+	meter  *localVolume
 	poller *poll.Poller
 
 	mu     sync.Mutex
@@ -75,7 +75,7 @@ func (p *proposer) findCached(q volume.Query) *Proposals {
 }
 
 // visitSnapshots passes the series of one component, or of all, to visit.
-func (m *volumeMeter) visitSnapshots(component string, visit func(component string, s volume.Snapshot)) {
+func (m *localVolume) visitSnapshots(component string, visit func(component string, s volume.Snapshot)) {
 	if m.cfg.Snapshots == nil {
 		return
 	}
@@ -88,7 +88,7 @@ func (m *volumeMeter) visitSnapshots(component string, visit func(component stri
 }
 
 // countFamilies returns this node's largest families. The requesting node has validated q.
-func (m *volumeMeter) countFamilies(q volume.Query) (counts []volume.FamilyCount) {
+func (m *localVolume) countFamilies(q volume.Query) (counts []volume.FamilyCount) {
 	matchers, _ := selector.Parse(q.Selector)
 	m.visitSnapshots(q.Component, func(_ string, s volume.Snapshot) {
 		counts = append(counts, s.CountFamilies(matchers)...)
@@ -97,7 +97,7 @@ func (m *volumeMeter) countFamilies(q volume.Query) (counts []volume.FamilyCount
 }
 
 // countGroups returns the counts of the candidates in each of this node's snapshots.
-func (m *volumeMeter) countGroups(q volume.Query, candidates []volume.Candidate) (counts [][]volume.GroupCount) {
+func (m *localVolume) countGroups(q volume.Query, candidates []volume.Candidate) (counts [][]volume.GroupCount) {
 	matchers, _ := selector.Parse(q.Selector)
 	m.visitSnapshots(q.Component, func(component string, s volume.Snapshot) {
 		counts = append(counts, s.CountGroups(component, matchers, candidates))

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 const surveyTimeout = 20 * time.Second
 
 // SurveySeries returns the sum of all nodes' responses to q. It fails if q is invalid.
-func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volume.Survey, []fleet.Silent, error) {
+func (m *Meter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volume.Survey, []fleet.Silent, error) {
 	var sum volume.Survey
 	if _, err := selector.Parse(q.Selector); err != nil {
 		return sum, nil, err
@@ -34,7 +34,7 @@ func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volu
 		req.Timeout = surveyTimeout
 	}
 
-	polled := poll.All(ctx, r.poller, req, func() volume.Survey { return r.volume.surveySeries(q) })
+	polled := poll.All(ctx, m.poller, req, func() volume.Survey { return m.volume.surveySeries(q) })
 	for _, part := range polled.Values() {
 		sum.Add(part)
 	}
@@ -42,10 +42,10 @@ func (r *Reporter) SurveySeries(ctx context.Context, q volume.SurveyQuery) (volu
 }
 
 // surveySeries returns this node's response to q.
-func (m *volumeMeter) surveySeries(q volume.SurveyQuery) (sum volume.Survey) {
+func (m *localVolume) surveySeries(q volume.SurveyQuery) (sum volume.Survey) {
 	var targets []status.Target
-	if m.cfg.Targets.List != nil && len(q.Removals) == 0 {
-		targets = m.cfg.Targets.List()
+	if m.cfg.Targets != nil && len(q.Removals) == 0 {
+		targets = m.cfg.Targets()
 	}
 	if q.Schedules {
 		return volume.Survey{Schedules: listSchedules(targets)}

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"testing"
@@ -19,7 +19,6 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 			n.cfg.Balances = func(q accounting.Query) []accounting.Balance {
 				return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
 			}
-			n.applyConfig()
 		}
 		tc.Nodes["d"].Stopped.Store(true)
 
@@ -54,7 +53,6 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 func TestAbandonedItemsCountAsQueued(t *testing.T) {
 	n := newTestCluster(t, "a").Nodes["a"]
 	n.cfg.Abandoned = func() []status.AbandonedQueue { return []status.AbandonedQueue{{Unit: "lines", Items: 7}} }
-	n.applyConfig()
 
 	if got := n.Signals(t.Context()).Signals; len(got) != 1 || got[0].Queued != 7 {
 		t.Errorf("got %+v", got)

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"cmp"
@@ -156,15 +156,15 @@ func (s *copyStore) listDeparted(live []fleet.Peer) []historyCopy {
 	return departed[:min(len(departed), maxDepartedCopies)]
 }
 
-// followNeighbour keeps a copy of one peer's history until ctx is done.
-func (r *Reporter) followNeighbour(ctx context.Context) {
-	for r.cfg.Balances != nil && backoff.Sleep(ctx, copyEvery) {
-		peers := chooseNeighbour(r.cfg.Self, r.cfg.ListLivePeers())
-		q := accounting.Query{}.Normalize(r.cfg.Now())
+// Run keeps a copy of one peer's history until ctx is done.
+func (m *Meter) Run(ctx context.Context) {
+	for m.cfg.Balances != nil && backoff.Sleep(ctx, copyEvery) {
+		peers := chooseNeighbour(m.cfg.Self, m.cfg.ListLivePeers())
+		q := accounting.Query{}.Normalize(m.cfg.Now())
 		req := poll.Request{Want: poll.WantBalance, Balance: q, BySignal: true}
 
-		polled := poll.Peers(ctx, r.poller, peers, req, func() nodeSignals { return nodeSignals{} })
-		r.copies.addResponses(peers, polled.Responses, q.End)
+		polled := poll.Peers(ctx, m.poller, peers, req, func() nodeSignals { return nodeSignals{} })
+		m.copies.addResponses(peers, polled.Responses, q.End)
 	}
 }
 

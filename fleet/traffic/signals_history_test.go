@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -12,11 +12,12 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet/fleettest"
 )
 
 // A steadyCluster has nodes that each read 10 lines per second.
 type steadyCluster struct {
-	*testCluster
+	*fleettest.Cluster[*testNode]
 	ledgers map[string]*accounting.Ledger
 }
 
@@ -27,22 +28,11 @@ func (c steadyCluster) restart(name string, history []byte) {
 	c.ledgers[name] = ledger
 
 	n := c.Nodes[name]
-	cfg := n.cfg
-	cfg.Registry = nil
-	cfg.View = n.View
-	cfg.History = history
-	cfg.Balances = func(q accounting.Query) []accounting.Balance {
-		return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
-	}
-
-	n.Reporter = New(cfg)
-	n.OnRequest = n.Answer
-
-	// The Observer records the View once.
-	ctx, cancel := context.WithCancel(c.T.Context())
-	n.Observer.Run(ctx, func() <-chan struct{} {
-		cancel()
-		return nil
+	n.start(Config{
+		History: history,
+		Balances: func(q accounting.Query) []accounting.Balance {
+			return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
+		},
 	})
 }
 
@@ -184,7 +174,7 @@ func TestCrashDoesNotRewriteTheHistory(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var followers sync.WaitGroup
 		for _, n := range c.Nodes {
-			followers.Go(func() { n.followNeighbour(ctx) })
+			followers.Go(func() { n.Run(ctx) })
 		}
 		c.readFor(10*time.Minute + 40*time.Second)
 		cancel()

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -26,16 +26,16 @@ type Signals struct {
 const signalsTTLPerPeer = 150 * time.Millisecond
 
 // Signals returns the items that enter and leave the fleet, with an hour of history.
-func (r *Reporter) Signals(ctx context.Context) Signals {
-	peers := r.cfg.ListLivePeers()
+func (m *Meter) Signals(ctx context.Context) Signals {
+	peers := m.cfg.ListLivePeers()
 	ttl := max(poll.CacheTTL, time.Duration(len(peers))*signalsTTLPerPeer)
-	return r.signals.Get(r.cfg.Now(), ttl, func() Signals { return r.pollSignals(poll.DetachContext(ctx), peers) })
+	return m.signals.Get(m.cfg.Now(), ttl, func() Signals { return m.pollSignals(poll.DetachContext(ctx), peers) })
 }
 
-func (r *Reporter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals {
-	q := accounting.Query{}.Normalize(r.cfg.Now())
+func (m *Meter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals {
+	q := accounting.Query{}.Normalize(m.cfg.Now())
 	req := poll.Request{Want: poll.WantBalance, Balance: q, BySignal: true}
-	polled := poll.Peers(ctx, r.poller, peers, req, func() nodeSignals { return r.sumLocalSignals(q) })
+	polled := poll.Peers(ctx, m.poller, peers, req, func() nodeSignals { return m.sumLocalSignals(q) })
 
 	var parts [][]accounting.Signal
 	var sizes []clusterSize
@@ -46,9 +46,9 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals 
 
 	// A large cluster relies on the copies of the neighbours, which take less memory.
 	if len(peers) <= fleet.MaxSmallPeers {
-		r.copies.addResponses(peers, polled.Responses, q.End)
+		m.copies.addResponses(peers, polled.Responses, q.End)
 	}
-	for _, c := range selectCopies(r.copies.list(), polled.Responses, q.End) {
+	for _, c := range selectCopies(m.copies.list(), polled.Responses, q.End) {
 		part, partSizes := c.resample(q.End)
 		parts = append(parts, part)
 		sizes = append(sizes, partSizes...)
@@ -68,39 +68,39 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []fleet.Peer) Signals 
 
 // sumLocalSignals returns this node's part of each signal. Its size does not depend on the number of
 // components.
-func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
+func (m *Meter) sumLocalSignals(q accounting.Query) nodeSignals {
 	q.WithIntervals = true
-	current := accounting.SumSignals(r.listBalances(q), q.End, r.isRelay)
-	current = append(current, r.countAbandoned()...)
+	current := accounting.SumSignals(m.listBalances(q), q.End, m.isRelay)
+	current = append(current, m.countAbandoned()...)
 
-	now := r.cfg.Now()
-	recent := accounting.Interval{At: now, Window: r.findRateSpan(q, now)}
-	signals := accounting.AddEarlier(current, r.earlier.Signals, q.End, recent, r.earlier.Stopped)
+	now := m.cfg.Now()
+	recent := accounting.Interval{At: now, Window: m.findRateSpan(q, now)}
+	signals := accounting.AddEarlier(current, m.earlier.Signals, q.End, recent, m.earlier.Stopped)
 	for i := range signals {
-		signals[i].RemoveBefore(r.earlier.Since)
+		signals[i].RemoveBefore(m.earlier.Since)
 	}
 
 	return nodeSignals{
 		Signals: signals,
-		Sizes:   r.listClusterSizes(q.End),
-		Since:   r.earlier.Since.Round(0),
-		Copies:  r.copies.listDeparted(r.cfg.ListLivePeers()),
+		Sizes:   m.listClusterSizes(q.End),
+		Since:   m.earlier.Since.Round(0),
+		Copies:  m.copies.listDeparted(m.cfg.ListLivePeers()),
 	}
 }
 
 // countAbandoned returns the items of the abandoned queues, which no component counts, as queued.
-func (r *Reporter) countAbandoned() (parts []accounting.Signal) {
-	if r.cfg.Abandoned == nil {
+func (m *Meter) countAbandoned() (parts []accounting.Signal) {
+	if m.cfg.Abandoned == nil {
 		return nil
 	}
 
-	for _, q := range r.cfg.Abandoned() {
+	for _, q := range m.cfg.Abandoned() {
 		parts = append(parts, accounting.Signal{Unit: accounting.Unit(q.Unit).Signal(), Queued: q.Items})
 	}
 	return parts
 }
 
-func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cfg.IsRelay(id) }
+func (m *Meter) isRelay(id string) bool { return m.cfg.IsRelay != nil && m.cfg.IsRelay(id) }
 
 // nodeSignals is the response to a request for balances by signal.
 type nodeSignals struct {

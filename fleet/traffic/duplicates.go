@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -23,9 +23,9 @@ const (
 	duplicatesTTLPerNode = 200 * time.Millisecond
 )
 
-// A duplicateFinder compares the unshared targets of the nodes whenever a user asks for the status. It is
+// A DuplicateFinder compares the unshared targets of the nodes whenever a user asks for the status. It is
 // safe for concurrent use.
-type duplicateFinder struct {
+type DuplicateFinder struct {
 	cfg    *Config
 	poller *poll.Poller
 
@@ -34,7 +34,7 @@ type duplicateFinder struct {
 }
 
 // sampleSets returns this node's sets, each with at most limit hashes.
-func (d *duplicateFinder) sampleSets(limit int) (sets []duplicates.Set) {
+func (d *DuplicateFinder) sampleSets(limit int) (sets []duplicates.Set) {
 	if d.cfg.Fingerprints == nil {
 		return nil
 	}
@@ -45,8 +45,8 @@ func (d *duplicateFinder) sampleSets(limit int) (sets []duplicates.Set) {
 	return sets
 }
 
-// update polls the nodes that have unshared targets, unless the last result is recent.
-func (d *duplicateFinder) update(ctx context.Context, nodes []fleet.Node) {
+// Update polls the nodes that have unshared targets, unless the last result is recent.
+func (d *DuplicateFinder) Update(ctx context.Context, nodes []fleet.Node) {
 	hosts := findUnsharedHosts(nodes)
 	ttl := time.Duration(len(hosts)) * duplicatesTTLPerNode
 
@@ -62,8 +62,8 @@ func (d *duplicateFinder) update(ctx context.Context, nodes []fleet.Node) {
 	})
 }
 
-// listProblems returns the result of the last update.
-func (d *duplicateFinder) listProblems() []fleet.Problem {
+// ListProblems returns the result of the last update.
+func (d *DuplicateFinder) ListProblems() []fleet.Problem {
 	list, _ := d.problems.Peek(d.cfg.Now())
 	return list
 }

@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -23,7 +23,7 @@ type Volume struct {
 }
 
 // Volume returns the volume of data that all nodes send. It fails if q is invalid.
-func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
+func (m *Meter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	b, err := volume.NewBuilder(q)
 	if err != nil {
 		return Volume{}, err
@@ -32,13 +32,13 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	var proposals *Proposals
 	if q.Propose {
 		matchers, _ := selector.Parse(q.Selector)
-		proposals = r.proposer.proposeRules(ctx, q, matchers)
+		proposals = m.proposer.proposeRules(ctx, q, matchers)
 	}
 
 	q.Limit = 0
 	q.Propose = false
 	req := poll.Request{Want: poll.WantVolume, Volume: q}
-	polled := poll.All(ctx, r.poller, req, func() volume.Report { return r.volume.measureVolume(q) })
+	polled := poll.All(ctx, m.poller, req, func() volume.Report { return m.volume.measureVolume(q) })
 
 	for _, part := range polled.Values() {
 		b.AddReport(part)
@@ -51,9 +51,9 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	}, nil
 }
 
-// A volumeMeter measures and samples the data that this node sends. It caches the last report, so
+// A localVolume measures and samples the data that this node sends. It caches the last report, so
 // that an open page costs little.
-type volumeMeter struct {
+type localVolume struct {
 	cfg *Config
 
 	mu     sync.Mutex // also allows only one snapshot of the series at a time
@@ -63,7 +63,7 @@ type volumeMeter struct {
 }
 
 // measureVolume returns this node's part of the report for q.
-func (m *volumeMeter) measureVolume(q volume.Query) volume.Report {
+func (m *localVolume) measureVolume(q volume.Query) volume.Report {
 	b, err := volume.NewBuilder(q)
 	if err != nil || m.cfg.AddVolume == nil {
 		return volume.Report{}
@@ -97,15 +97,15 @@ const (
 )
 
 // SampleSeries returns samples of the series that all nodes send.
-func (r *Reporter) SampleSeries(ctx context.Context) ([]volume.Sample, []fleet.Silent) {
-	limit := maxFleetSample / (1 + len(r.cfg.ListLivePeers()))
+func (m *Meter) SampleSeries(ctx context.Context) ([]volume.Sample, []fleet.Silent) {
+	limit := maxFleetSample / (1 + len(m.cfg.ListLivePeers()))
 	req := poll.Request{Want: poll.WantSeries, Limit: limit}
-	polled := poll.All(ctx, r.poller, req, func() []volume.Sample { return r.volume.sampleSeries(limit) })
+	polled := poll.All(ctx, m.poller, req, func() []volume.Sample { return m.volume.sampleSeries(limit) })
 	return slices.Concat(polled.Values()...), polled.Silent
 }
 
 // sampleSeries returns samples of the series that this node sends.
-func (m *volumeMeter) sampleSeries(limit int) []volume.Sample {
+func (m *localVolume) sampleSeries(limit int) []volume.Sample {
 	if m.cfg.SampleSeries == nil {
 		return nil
 	}

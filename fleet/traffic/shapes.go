@@ -1,4 +1,4 @@
-package report
+package traffic
 
 import (
 	"context"
@@ -19,8 +19,8 @@ type Shapes struct {
 }
 
 // SampleShapes returns the shapes of the series that all nodes send.
-func (r *Reporter) SampleShapes(ctx context.Context) Shapes {
-	polled := poll.All(ctx, r.poller, poll.Request{Want: poll.WantShapes}, r.volume.sampleShapes)
+func (m *Meter) SampleShapes(ctx context.Context) Shapes {
+	polled := poll.All(ctx, m.poller, poll.Request{Want: poll.WantShapes}, m.volume.sampleShapes)
 	shapes := Shapes{Samples: []volume.Sample{}, IsComplete: len(polled.Silent) == 0}
 
 	type key struct {
@@ -43,7 +43,7 @@ func (r *Reporter) SampleShapes(ctx context.Context) Shapes {
 }
 
 // sampleShapes returns the shapes of the series that this node sends.
-func (m *volumeMeter) sampleShapes() (samples []volume.Sample) {
+func (m *localVolume) sampleShapes() (samples []volume.Sample) {
 	m.visitSnapshots("", func(component string, s volume.Snapshot) {
 		sample := s.SampleShapes(maxNodeSample)
 		sample.Component = component
