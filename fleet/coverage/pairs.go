@@ -150,7 +150,7 @@ func (c *pairChecker) checkPair(ctx context.Context, theirs poll.Response[brief]
 		pair[id].partner = theirs.Node
 		covered, _ := check.checkCoverage(ctx, pair[id], now)
 		if covered.HasProblem() {
-			check.faults = append(check.faults, fleet.PairCoverage{theirs.Node, covered})
+			check.faults = append(check.faults, fleet.PairCoverage{Partner: theirs.Node, Coverage: covered})
 		}
 	}
 

@@ -57,7 +57,14 @@ func NewCluster[N any](t testing.TB, connect func(*Process) N, names ...string) 
 			network:     c.processes,
 		}
 		for _, other := range names {
-			peer := fleet.Peer{Name: other, Addr: other + ":1", State: "participant", Instance: other + "1", Self: other == name, From: from}
+			peer := fleet.Peer{
+				Name:     other,
+				Addr:     other + ":1",
+				State:    "participant",
+				Instance: other + "1",
+				Self:     other == name,
+				From:     from,
+			}
 			p.Peers = append(p.Peers, peer)
 		}
 
@@ -163,9 +170,20 @@ func (c *Cluster[N]) SetLabelledTargets(n int) {
 		l := labels.FromStrings("instance", name, "job", "kubernetes-pods", "namespace", "default",
 			"pod", name, "node", fmt.Sprintf("node-%d", i%100), "app", fmt.Sprintf("app-%d", i%300))
 		list = append(list, status.Target{
-			Component: Component, Key: owner.TargetKey(l), Job: "kubernetes-pods", URL: fmt.Sprintf("http://10.1.%d.%d:9100/metrics", i/256, i%256),
-			Labels: l, Interval: 15 * time.Second, Clustered: true, Health: status.Up,
-			Slot: now, At: now, Duration: 3 * time.Millisecond, Bytes: 60_000, Samples: 700, Kept: 650,
+			Component: Component,
+			Key:       owner.TargetKey(l),
+			Job:       "kubernetes-pods",
+			URL:       fmt.Sprintf("http://10.1.%d.%d:9100/metrics", i/256, i%256),
+			Labels:    l,
+			Interval:  15 * time.Second,
+			Clustered: true,
+			Health:    status.Up,
+			Slot:      now,
+			At:        now,
+			Duration:  3 * time.Millisecond,
+			Bytes:     60_000,
+			Samples:   700,
+			Kept:      650,
 		})
 	}
 	for _, h := range c.processes {

@@ -176,8 +176,15 @@ func (p *Process) SetTargets(targets ...string) {
 			url += "?sig=" + sig
 		}
 		t := status.Target{
-			Component: Component, Key: key, Fetch: owner.FetchKey(discovered), Job: "j", URL: url, Interval: Interval, Clustered: p.IsClustered, Health: status.Unknown,
-			Labels: labels.FromStrings("instance", discovered.Get("instance"), "job", "j"),
+			Component: Component,
+			Key:       key,
+			Fetch:     owner.FetchKey(discovered),
+			Job:       "j",
+			URL:       url,
+			Interval:  Interval,
+			Clustered: p.IsClustered,
+			Health:    status.Unknown,
+			Labels:    labels.FromStrings("instance", discovered.Get("instance"), "job", "j"),
 		}
 		if m, ok := t.Owner(p.View.Load(), time.Now()); !p.IsClustered || (ok && m.Name == p.Name) {
 			t.Health = status.Up

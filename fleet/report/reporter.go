@@ -103,7 +103,8 @@ func New(cfg Config) *Reporter {
 // Node returns the status of this node.
 func (r *Reporter) Node() fleet.Node {
 	n := r.describeSelf()
-	n.Jobs = r.jobs.GetThrottled(r.cfg.Now(), poll.CacheTTL, func() []fleet.Job { return r.Local.CountJobs(r.logs.listSources()) })
+	countJobs := func() []fleet.Job { return r.Local.CountJobs(r.logs.listSources()) }
+	n.Jobs = r.jobs.GetThrottled(r.cfg.Now(), poll.CacheTTL, countJobs)
 	return n
 }
 

@@ -28,11 +28,12 @@ type Finder struct {
 func NewFinder(local *Local, poller *poll.Poller, observer *fleet.Observer) *Finder {
 	cfg := local.cfg
 	table := &tableLoader{cfg: cfg, poller: poller, local: local, observer: observer}
+	pager := &targetPager{cfg: cfg, poller: poller, local: local, outages: local.outages, observer: observer, table: table}
 	return &Finder{
 		cfg:      cfg,
 		local:    local,
 		poller:   poller,
-		pager:    &targetPager{cfg: cfg, poller: poller, local: local, outages: local.outages, observer: observer, table: table},
+		pager:    pager,
 		table:    table,
 		trials:   &trialRunner{cfg: cfg, poller: poller},
 		exchange: &outageExchange{cfg: cfg, poller: poller, outages: local.outages},

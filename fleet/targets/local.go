@@ -20,7 +20,7 @@ type Local struct {
 	summary         poll.Cached[inventory] // see summary.go
 	inventory       poll.Cached[inventory]
 	latestInventory poll.Cached[inventory] // see ListLatest
-	paired          poll.Cached[pairIndex] // see pairs.go
+	paired          poll.Cached[pairIndex] // see partners.go
 }
 
 // NewLocal returns a Local, and registers the metrics of its load.
