@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	//lint:ignore SA1019 The package has the message format of commit c98868d.
 )
 
 // fullMessage has a different value in every field.
