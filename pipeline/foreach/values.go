@@ -7,8 +7,12 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 )
 
-// omitted replaces a secret. The name of this type is part of hashes, and so of directory names.
+// omitted replaces a secret.
 type omitted struct{}
+
+// GoString fixes the text that hashValue hashes. Directory names depend on it, so it must not follow
+// the name of this package or type.
+func (omitted) GoString() string { return "items.omitted{}" }
 
 // normalize converts a value of the configuration language to scalars, []any and map[string]any, so that
 // its text is the same in every process.
