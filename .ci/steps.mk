@@ -61,7 +61,7 @@ LINT = staticcheck=$$($(GO) tool -n staticcheck) && for module in $(1); do \
 	done
 
 lint: ## vet, staticcheck, the workflows and the list of linked modules
-	@$(call LINT,. packaging e2e/ui e2e/ckit examples/custom .ci/tools)
+	@$(call LINT,. packaging e2e/ui e2e/ckit examples/custom)
 	./.ci/workflows
 	./.ci/modules
 

@@ -26,7 +26,7 @@ func TestPanicLeavesOneLine(t *testing.T) {
 			t.Errorf("log: %s; want %s", got, want)
 		}
 	}
-	f("path=/page panic=\"runtime error: index out of range [3] with length 0\" at=\"panics.broken (panics_test.go:", func(http.ResponseWriter, *http.Request) { broken(nil) })
+	f("path=/page panic=\"runtime error: index out of range [3] with length 0\" at=\"supervise.broken (panics_test.go:", func(http.ResponseWriter, *http.Request) { broken(nil) })
 	f("panic=\"first\\nsecond\"", func(http.ResponseWriter, *http.Request) { panic("first\nsecond") })
 	f("", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 }

@@ -16,7 +16,7 @@ import (
 const commandLinePath = "../../../docs/command-line.md"
 
 const commandLineIntroduction = "# Command line\n\n" +
-	"<!-- Generated from the commands in internal/cmd/cli by make update. Do not edit. -->\n\n" +
+	"<!-- Generated from the commands in cmd/divvy/cli by make update. Do not edit. -->\n\n" +
 	"This page lists all commands with their flags. `divvy COMMAND --help` prints the same for one command, " +
 	"and `divvy --version` prints the version.\n"
 

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/components"
 )
 
-// namesReadByReflection has the arguments and exports that the packages below internal/try read or set by name.
+// namesReadByReflection has the arguments and exports that the packages below try read or set by name.
 var namesReadByReflection = map[string]string{
 	"prometheus.scrape": "targets job_name scheme metrics_path scrape_interval honor_labels series_limit sample_limit " +
 		"scrape_failure_log_file clustering enabled forward_to",
@@ -64,14 +64,14 @@ func TestNamesReadByReflectionExist(t *testing.T) {
 		for name := range strings.FieldsSeq(names) {
 			isListed[name] = true
 			if !existing[kind][name] {
-				t.Errorf("%s has no %s any more, which internal/try reads", kind, name)
+				t.Errorf("%s has no %s any more, which try reads", kind, name)
 			}
 		}
 	}
 
 	use := regexp.MustCompile(`(?:Field(?:\[.*?\])?|isSet|rules\.Of)\((?:[^"\n]*, )?"(\w+)"|"(\w+)": +nil`)
 	for _, dir := range []string{"trial", "plan", "why"} {
-		files, _ := filepath.Glob("../../../internal/try/" + dir + "/*.go")
+		files, _ := filepath.Glob("../../../try/" + dir + "/*.go")
 		if len(files) == 0 {
 			t.Errorf("the package %s has moved", dir)
 		}

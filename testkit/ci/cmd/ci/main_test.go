@@ -191,7 +191,7 @@ flaky:
 	cd '%s' && "$$SELF" test -repeat-after-stall -- ./testdata/suite -count=1 -run '^Test(Passes|FailsOnceInStall)$$'
 `, here))
 	expectRun(t, dir, nil, []string{"steps", "broken", "flaky"}, false, "FAILED  broken", "ok      flaky",
-		"Repeated after a stall of the machine:\n  internal/dev/ci/cmd/ci/testdata/suite TestFailsOnceInStall", "\n2 passed, 1 failed, 0 skipped\n")
+		"Repeated after a stall of the machine:\n  testkit/ci/cmd/ci/testdata/suite TestFailsOnceInStall", "\n2 passed, 1 failed, 0 skipped\n")
 	expectRun(t, dir, nil, []string{"steps", "flaky"}, true, "\n2 passed, 0 failed, 0 skipped\n")
 }
 
