@@ -623,4 +623,8 @@ require (
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 )
 
+// Older versions of this module, which two receivers require, repeat a package of the Collector.
+// That breaks the import in a workspace. go mod tidy removes this line: restore it.
+require go.opentelemetry.io/collector v0.166.0 // indirect
+
 tool honnef.co/go/tools/cmd/staticcheck

@@ -5,7 +5,3 @@ go 1.27.0
 // A workspace sees every module in divvy's graph, and this unused one repeats the packages of
 // containerd/api. A module that requires divvy does not need this line.
 exclude github.com/containerd/containerd v1.7.18
-
-// Older versions of this module, which are also in the graph, repeat the package of
-// collector/internal/statusutil. A module that requires divvy does not need this line either.
-require go.opentelemetry.io/collector v0.166.0
