@@ -22,12 +22,9 @@ func newDrainState() *drainState {
 	return &drainState{started: make(chan struct{}), abandoned: make(chan struct{}, 1)}
 }
 
-// Drain waits until all records are delivered, for Config.Drain at most. It returns early if the
-// receiver keeps failing. It calls flush before each check.
-func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), e.cfg.Drain, flush) }
-
-// DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
-func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func() error) {
+// Drain waits until all records are delivered, for limit at most. It returns early if ctx ends or
+// the receiver keeps failing. It calls flush before each check, and may be called again.
+func (e *Endpoint) Drain(ctx context.Context, limit time.Duration, flush func() error) {
 	e.drain.once.Do(func() {
 		e.health.resetStreak() // earlier failures do not count against the drain
 		close(e.drain.started)

@@ -28,7 +28,6 @@ type Config struct {
 	Items     string       // name of the delivered items, in the plural: "samples"
 	Merges    uint8        // kind of records that may share a request; 0: none
 	MaxFlight int64        // bytes of records that wait in lanes; 0: 16 MiB
-	Drain     time.Duration
 
 	// Came returns the time at which a record was appended, in Unix ms, or 0 if it is unknown.
 	// Until holds back records by this time. Came may be nil.

@@ -189,17 +189,6 @@ func (g *gate) closeAndWait(grace time.Duration) bool {
 	return g.active+g.divided == 0
 }
 
-// findAttemptStart returns the start of the latest attempt in progress, or the zero time.
-func (g *gate) findAttemptStart() time.Time {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	if g.active == 0 {
-		return time.Time{}
-	}
-	return g.entered
-}
-
 // limitWritten sets the latest write time that may be sent.
 func (g *gate) limitWritten(t time.Time) { g.update(func() { g.limit.written = toLimit(t) }) }
 
@@ -220,9 +209,6 @@ func (e *Endpoint) Until(t time.Time) { e.client.gate.limitWritten(t) }
 // OpenBarriers lets records pass their queue.Record.Barrier if it is not after t. The zero time
 // opens all barriers. Barriers have an effect only with Config.Came.
 func (e *Endpoint) OpenBarriers(t time.Time) { e.client.gate.limitBarriers(t) }
-
-// FindAttemptStart returns the start of the latest request in progress, or the zero time.
-func (e *Endpoint) FindAttemptStart() time.Time { return e.client.gate.findAttemptStart() }
 
 // IsHeldBack reports whether records wait because of Until or OpenBarriers, and none is being sent.
 func (e *Endpoint) IsHeldBack() bool {

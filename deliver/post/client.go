@@ -80,9 +80,6 @@ func (c *Client) formatHead(uri string) string {
 // defaultTLS applies to requests for https without a configuration.
 var defaultTLS = new(tls.Config)
 
-// Plain reports whether a Client supports u and needs no TLS for it.
-func Plain(u *url.URL) bool { return u.Scheme == "http" && Supports(u) }
-
 // Supports reports whether a Client can post to u, whose parts it writes without escaping.
 func Supports(u *url.URL) bool {
 	isHTTP := u.Scheme == "http" || u.Scheme == "https"

@@ -245,17 +245,17 @@ func TestCancellingEndsTheWait(t *testing.T) {
 	})
 }
 
-func TestOnlyPlainAddressesAreAccepted(t *testing.T) {
+func TestOnlyOrdinaryAddressesAreSupported(t *testing.T) {
 	f := func(addr string, want bool) {
 		t.Helper()
-		if got := Plain(mustParse(t, addr)); got != want {
+		if got := Supports(mustParse(t, addr)); got != want {
 			t.Errorf("%s: %t", addr, got)
 		}
 	}
 	f("http://a:9/b?c=d%20e", true)
 	f("http://a", true)
 	f("http://[::1]:9/", true)
-	f("https://a/", false)
+	f("https://a/", true)
 	f("http://a:/", false)
 	f("http://u:p@a/", false)
 	f("http://ä/", false)

@@ -114,7 +114,7 @@ func (qs *queueSet) drain(limit time.Duration, flushMain func() error) {
 			if r == qs.main {
 				flush = flushMain
 			}
-			wg.Go(func() { r.DrainFor(ctx, limit, flush) })
+			wg.Go(func() { r.Drain(ctx, limit, flush) })
 		}
 		wg.Wait()
 	}

@@ -177,20 +177,3 @@ func (t *Table) IsShared(n int) bool {
 	defer t.mu.RUnlock()
 	return n < len(t.entries) && t.entries[n].refCount > 1
 }
-
-// HasName reports whether series n exists and has the given metric name.
-func (t *Table) HasName(n int, metric string) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if n >= len(t.entries) || t.entries[n].refCount == 0 {
-		return false
-	}
-
-	var buffer [32]pair
-	for _, p := range appendFirstPairs(buffer[:0], t.recordAt(uint32(n))) {
-		if name, value := t.pairs.decodeLabel(p); string(name) == "__name__" {
-			return string(value) == metric
-		}
-	}
-	return false
-}
