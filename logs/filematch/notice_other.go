@@ -18,7 +18,7 @@ func (*eventSource) wait() error                    { return errors.ErrUnsupport
 func (*eventSource) readEvents([]byte, func(Event)) {}
 
 // Add returns an error, because this system has no notifications.
-func (w *Watcher) Add(string, bool) (Dir, error) { return 0, errors.ErrUnsupported }
+func (w *Watcher) Add(string, bool) (WatchedDir, error) { return 0, errors.ErrUnsupported }
 
 // Remove is a no-op.
-func (w *Watcher) Remove(Dir) {}
+func (w *Watcher) Remove(WatchedDir) {}
