@@ -1,6 +1,8 @@
 package fleet
 
 import (
+	"slices"
+
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
 )
@@ -19,6 +21,11 @@ func (f *Status) ListOutdatedProblems() []Problem {
 	}
 	if len(names) == 0 {
 		return nil
+	}
+
+	// An outdated node drops the field from the reports that it relays, so it shows only its own age.
+	if slices.Contains(names, f.Asked) {
+		names = []string{f.Asked}
 	}
 
 	const cause = "the version is older than 0.6.0, which is not supported, and its faults may go unnoticed; " +
