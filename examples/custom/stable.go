@@ -35,6 +35,7 @@ var (
 var (
 	_ = component.Env{ID: "", Log: new(slog.Logger), Dir: "", Registry: prometheus.Registerer(nil)}
 
+	// The method is stable. The name of the interface is not.
 	_ component.Healther = interface{ Health() component.Health }(nil)
 	_                    = []component.Health{
 		{State: component.Unknown},
