@@ -1,6 +1,5 @@
-// Package docs embeds the manual in the binary. It is not below internal, because Go embeds only the
-// files of a package's own folder. For the same reason, make update generates security.md and
-// upgrade-notes.md from SECURITY.md and CHANGELOG.md.
+// Package docs embeds the manual in the binary. Go embeds only the files of a package's own folder,
+// so make update generates security.md and upgrade-notes.md from SECURITY.md and CHANGELOG.md.
 package docs
 
 import (
