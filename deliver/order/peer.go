@@ -26,7 +26,7 @@ type peer struct {
 
 	moved     time.Time // when its head last changed
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
-	keptPace  time.Time // when it last delivered at least half as fast as it had collected
+	keptPace  time.Time // when it last delivered at least half as fast as it had collected, or the end of such a wait
 	isStarved bool      // it has a backlog and is paused repeatedly, unlike this node
 	restarted bool      // it has restarted at this head; further restarts are no activity
 
@@ -61,6 +61,11 @@ func (p *peer) recordMessage(m Message, self string, now time.Time) {
 	if !m.Active.IsZero() {
 		// Only the difference between the peer's times is used, so the skew of its clock has no effect.
 		p.active = latest(p.active, now.Add(m.Active.Sub(m.Sent)))
+	}
+
+	// A wait that the receiver has asked for is not the slowness of the peer.
+	if m.Active.After(m.Sent) {
+		p.keptPace = p.active
 	}
 
 	p.Message = m

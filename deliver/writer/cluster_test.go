@@ -358,6 +358,40 @@ func TestPeerThatObeysRetryAfterIsNotOvertaken(t *testing.T) {
 	})
 }
 
+// The peer falls behind because the receiver demands it, whether it is short of CPU time or not.
+func TestRateLimitedPeerIsNotOvertaken(t *testing.T) {
+	f := func(starved []string, limited string, retryAfter time.Duration) {
+		t.Run(fmt.Sprint(starved, " ", limited, " ", retryAfter), func(t *testing.T) {
+			runFleet(t, func(t *testing.T, f *fleet) {
+				f.starved = starved
+				f.start("a", nil)
+				f.setFault(func(node, _, _ string) deliver.Answer {
+					if !strings.Contains(limited, node) {
+						return deliver.Answer{}
+					}
+					return deliver.Answer{Outcome: deliver.Failed, Throttled: true, RetryAfter: retryAfter, Text: "429"}
+				})
+				f.scrape(20 * time.Second)
+
+				f.start("b", nil)
+				f.wait(2 * time.Second)
+				f.scrape(time.Minute)
+
+				f.setFault(nil)
+				f.scrape(6 * time.Minute)
+				f.checkComplete()
+			})
+		})
+	}
+
+	for _, retryAfter := range []time.Duration{0, time.Second, 5 * time.Second, 5 * time.Minute} {
+		for _, limited := range []string{"a", "ab"} {
+			f(nil, limited, retryAfter)
+			f([]string{"a"}, limited, retryAfter)
+		}
+	}
+}
+
 func TestProbesObeyRetryAfter(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		var requests atomic.Int32
