@@ -23,7 +23,7 @@ func (f *Status) ListOutdatedProblems() []Problem {
 		return nil
 	}
 
-	// An outdated node drops the field from the reports that it relays, so it shows only its own age.
+	// An outdated node drops Node.Jobs from the reports that it relays, so its peers cannot be judged.
 	if slices.Contains(names, f.Asked) {
 		names = []string{f.Asked}
 	}

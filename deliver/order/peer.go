@@ -26,7 +26,7 @@ type peer struct {
 
 	moved     time.Time // when its head last changed
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
-	keptPace  time.Time // when it last delivered at least half as fast as it had collected, or the end of such a wait
+	keptPace  time.Time // when it last delivered at least half as fast as it had collected, or the end of its Retry-After
 	isStarved bool      // it has a backlog and is paused repeatedly, unlike this node
 	restarted bool      // it has restarted at this head; further restarts are no activity
 

@@ -388,6 +388,7 @@ func TestRateLimitedPeerIsNotOvertaken(t *testing.T) {
 		for _, limited := range []string{"a", "ab"} {
 			f(nil, limited, retryAfter)
 			f([]string{"a"}, limited, retryAfter)
+			f([]string{"a", "b"}, limited, retryAfter)
 		}
 	}
 }

@@ -190,7 +190,8 @@ func (c *Cluster[N]) SetLabelledTargets(n int) {
 		h.Listed = append([]status.Target(nil), list...)
 		for i := range h.Listed {
 			if m, _ := h.View.Load().Owner(h.Listed[i].Key, now); m.Name != h.Name {
-				h.Listed[i].Scrape, h.Listed[i].Health = status.Scrape{}, status.Unknown
+				h.Listed[i].Scrape = status.Scrape{}
+				h.Listed[i].Health = status.Unknown
 			}
 		}
 	}

@@ -93,7 +93,8 @@ func (p *Process) ListTargetSummaries() []status.TargetSummary {
 	defer p.Mu.Unlock()
 	c := status.TargetSummary{Component: Component, Clustered: true, Count: len(p.Listed), Interval: Interval, Changed: p.changed}
 	for _, t := range p.Listed {
-		c.Clustered, c.Digest = t.Clustered, c.Digest.Add(t.Key)
+		c.Clustered = t.Clustered
+		c.Digest = c.Digest.Add(t.Key)
 	}
 	return []status.TargetSummary{c}
 }
@@ -160,7 +161,8 @@ func (p *Process) SetTargets(targets ...string) {
 	p.Mu.Lock()
 	defer p.Mu.Unlock()
 	p.changed = time.Now()
-	p.Listed, p.DiscoveredLabels = nil, map[owner.Key]telemetry.Labels{}
+	p.Listed = nil
+	p.DiscoveredLabels = map[owner.Key]telemetry.Labels{}
 	for _, text := range targets {
 		words := strings.Fields(text)
 		b := labels.NewBuilder(labels.FromStrings("__address__", words[0], "__meta_node", p.Name))
@@ -205,9 +207,11 @@ func (p *Process) Scrape(n int) {
 		if t.Clustered && !isOwner {
 			continue
 		}
-		t.Health, t.Scrape = status.Up, status.Scrape{Slot: time.Now(), At: time.Now(), Duration: time.Millisecond}
+		t.Health = status.Up
+		t.Scrape = status.Scrape{Slot: time.Now(), At: time.Now(), Duration: time.Millisecond}
 		if i < n {
-			t.Health, t.Err = status.Down, "connection refused"
+			t.Health = status.Down
+			t.Err = "connection refused"
 			t.Cause = t.Err
 		}
 	}
