@@ -29,7 +29,9 @@ var kinds = map[string][2]string{
 	"services":       {"v1", "Service"},
 	"nodes":          {"v1", "Node"},
 	"namespaces":     {"v1", "Namespace"},
+	"endpoints":      {"v1", "Endpoints"},
 	"endpointslices": {"discovery.k8s.io/v1", "EndpointSlice"},
+	"ingresses":      {"networking.k8s.io/v1", "Ingress"},
 }
 
 // StartAPIServer starts an empty server that runs until the test ends.

@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/telemetry/targetlist"
 )
 
 // A targetGroup holds the targets of one discovered object, such as a pod, a service or a file. It is
@@ -35,11 +37,12 @@ func (g *targetGroup) equal(other *targetGroup) bool {
 	return labels.Equal(g.Shared, other.Shared) && slices.EqualFunc(g.Targets, other.Targets, labels.Equal)
 }
 
-// convertLabels converts a label set and omits empty labels, which are equivalent to absent ones.
+// convertLabels converts a label set. It omits manifests, and empty labels, which are equivalent to
+// absent ones.
 func convertLabels(set model.LabelSet) labels.Labels {
 	b := labels.NewScratchBuilder(len(set))
 	for name, value := range set {
-		if value != "" {
+		if value != "" && !targetlist.IsManifestLabel(name) {
 			b.Add(string(name), string(value))
 		}
 	}

@@ -131,7 +131,7 @@ func (c PodConfig) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics)
 	if err != nil {
 		return nil, err
 	}
-	watches.Configure(watch.Options{KeepsAnnotations: true, OnFailure: m.failures.Inc})
+	watches.Configure(watch.Options{OnFailure: m.failures.Inc})
 
 	d := &endpointsDiscoverer{watches: watches, log: log, events: m.events}
 	for _, namespace := range namespaces {

@@ -88,14 +88,9 @@ func listResourceTypes() map[string]resourceType {
 }
 
 // newTransform returns the function that prepares objects for the cache.
-func (r resourceType) newTransform(o Options) cache.TransformFunc {
-	trim := r.trim
-	if o.KeepsAnnotations {
-		trim = keepLastApplied(trim)
-	}
-
+func (r resourceType) newTransform() cache.TransformFunc {
 	return func(obj any) (any, error) {
-		obj, err := trim(obj)
+		obj, err := r.trim(obj)
 		if err != nil || r.pack == nil {
 			return obj, err
 		}
@@ -149,7 +144,7 @@ func (s *Set) newInformer(w *Watch) cache.SharedIndexInformer {
 
 	ignoreError := func(context.Context, *cache.Reflector, error) {} // recordResult has logged it
 	errs := []error{
-		inf.SetTransform(r.newTransform(s.options)),
+		inf.SetTransform(r.newTransform()),
 		inf.SetWatchErrorHandlerWithContext(ignoreError),
 	}
 	for _, err := range errs {

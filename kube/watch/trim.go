@@ -6,8 +6,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/cache"
 )
 
 // lastApplied is the annotation in which kubectl keeps the whole object. It is
@@ -29,22 +27,6 @@ func trimMeta(obj any) (any, error) {
 		m.SetAnnotations(annotations)
 	}
 	return obj, nil
-}
-
-// keepLastApplied returns a function that trims an object, but keeps all its annotations.
-func keepLastApplied(trim cache.TransformFunc) cache.TransformFunc {
-	return func(obj any) (any, error) {
-		var text string
-		if m, ok := obj.(metav1.Object); ok {
-			text = m.GetAnnotations()[lastApplied]
-		}
-
-		obj, err := trim(obj)
-		if m, ok := obj.(metav1.ObjectMetaAccessor); ok && text != "" {
-			m.GetObjectMeta().GetAnnotations()[lastApplied] = text
-		}
-		return obj, err
-	}
 }
 
 // trimPod keeps the fields that target labels are built from.

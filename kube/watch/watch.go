@@ -106,8 +106,7 @@ func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 
 // Options change the Watches that Leases start.
 type Options struct {
-	KeepsAnnotations bool   // built-in objects keep kubectl's copy of their manifest
-	OnFailure        func() // is called for each request that fails; may be nil
+	OnFailure func() // is called for each request that fails; may be nil
 }
 
 // Configure sets the options. It must be called before the first Lease.

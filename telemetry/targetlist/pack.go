@@ -2,6 +2,7 @@ package targetlist
 
 import (
 	"context"
+	"strings"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
@@ -26,6 +27,12 @@ type Discoverer interface {
 	RunPacked(ctx context.Context, updates chan<- []Group)
 }
 
+// IsManifestLabel reports whether a label stands for the annotation in which kubectl apply keeps a
+// whole object. No target has it, because it includes the environment and commands of containers.
+func IsManifestLabel(name model.LabelName) bool {
+	return strings.HasSuffix(string(name), "_kubectl_kubernetes_io_last_applied_configuration")
+}
+
 // Pack returns targets with their shared labels, as valid UTF-8. A target's own label wins.
 func Pack(shared model.LabelSet, targets []model.LabelSet) []telemetry.Target {
 	if len(targets) == 0 {
@@ -38,7 +45,9 @@ func Pack(shared model.LabelSet, targets []model.LabelSet) []telemetry.Target {
 		b.Reset(labels.EmptyLabels())
 		for _, set := range []model.LabelSet{shared, own} {
 			for name, value := range set {
-				b.Set(telemetry.Text(string(name)), telemetry.Text(string(value)))
+				if !IsManifestLabel(name) {
+					b.Set(telemetry.Text(string(name)), telemetry.Text(string(value)))
+				}
 			}
 		}
 		packed[i] = b.Labels()

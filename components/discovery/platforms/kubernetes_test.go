@@ -78,6 +78,43 @@ func TestDiscoveryKubernetesFindsEveryRole(t *testing.T) {
 	f("node", "192.0.2.1:10250")
 }
 
+func TestDiscoveryKubernetesOmitsManifests(t *testing.T) {
+	t.Parallel()
+	c := componenttest.StartAPIServer(t)
+	const meta = `"metadata": {"namespace": "shop", "name": "a", "resourceVersion": "1", "labels": {"kubernetes.io/service-name": "a"},
+		"annotations": {"team": "shop", "kubectl.kubernetes.io/last-applied-configuration": "password"}}`
+	const pod = `"targetRef": {"kind": "Pod", "namespace": "shop", "name": "a"}`
+	for path, rest := range map[string]string{
+		"/api/v1/pods":      `"spec": {"containers": [{"name": "c"}]}, "status": {"podIP": "10.0.0.1"}`,
+		"/api/v1/services":  `"spec": {"ports": [{"port": 81}]}`,
+		"/api/v1/endpoints": `"subsets": [{"ports": [{"port": 82}], "addresses": [{"ip": "10.0.0.1", ` + pod + `}]}]`,
+
+		"/apis/discovery.k8s.io/v1/endpointslices": `"addressType": "IPv4", "ports": [{"port": 82}], "endpoints": [{"addresses": ["10.0.0.1"], ` + pod + `}]`,
+		"/apis/networking.k8s.io/v1/ingresses":     `"spec": {"rules": [{"host": "shop.example"}]}`,
+	} {
+		c.SetObjects(path, "{"+meta+", "+rest+"}")
+	}
+	c.SetObjects("/api/v1/nodes", "{"+strings.Replace(meta, `"namespace": "shop", `, "", 1)+
+		`, "status": {"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]}}`)
+
+	for _, role := range []string{"pod", "service", "endpoints", "endpointslice", "node", "ingress"} {
+		t.Run(role, func(t *testing.T) {
+			r := componenttest.Start(t, newDiscoveryKubernetes, fmt.Sprintf("api_server = %q\nrole = %q", c.URL, role), nil)
+			var text string
+			componenttest.AwaitExport(r, func(x adapter.TargetsExport) bool {
+				if len(x.Targets) > 0 {
+					text = x.Targets[0].Target.String()
+				}
+				return strings.Contains(text, "_annotation_team")
+			})
+
+			if strings.Contains(text, "last_applied") {
+				t.Errorf("the target is %s", text)
+			}
+		})
+	}
+}
+
 // The health message includes the API server's error.
 func TestDiscoveryKubernetesReportsDeniedAccess(t *testing.T) {
 	t.Parallel()
