@@ -7,34 +7,32 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/cluster/member"
 )
 
 // clusterRoutes are the path prefixes of requests from peers: gossip, and divvy's own protocols.
 var clusterRoutes = [...]string{"/api/v1/ckit/transport/", "/api/v1/divvy/"}
 
-// rootHandler passes requests from peers to the cluster. All other requests go through the
-// authentication of the http block. Peers have no password: they present a certificate or a shared
-// secret if the cluster requires one.
-func (s *Server) rootHandler() http.Handler {
-	users := s.cfg.Listener.authenticate(s.newRouter())
-	if s.cfg.Node == nil {
-		return users
-	}
+func isClusterRoute(urlPath string) bool {
+	return slices.ContainsFunc(clusterRoutes[:], func(prefix string) bool { return strings.HasPrefix(urlPath, prefix) })
+}
 
-	peers := s.cfg.Node.Handler()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for _, prefix := range clusterRoutes {
-			if strings.HasPrefix(r.URL.Path, prefix) {
-				peers.ServeHTTP(w, r)
-				return
-			}
-		}
-		users.ServeHTTP(w, r)
-	})
+// servePeer passes a request to the cluster. No peer is a browser, so a page cannot reach these
+// routes even by a name that divvy does not check.
+func (s *Server) servePeer(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case listener.IsBrowser(r):
+		http.Error(w, "only the nodes of the cluster use this path", http.StatusForbidden)
+	case s.peers == nil:
+		http.Error(w, "clustering is disabled", http.StatusNotFound)
+	default:
+		s.peers.ServeHTTP(w, r)
+	}
 }
 
 // AdmitPeers makes the listener request client certificates and accept any that are signed by

@@ -7,14 +7,17 @@
 // requests.
 //
 //	network ──► Listener ─ TLS? ─┐
-//	                             ├─► authenticate ─► routes ─► snapshots
-//	components ──► Dial (memory) ┘
+//	                             ├─► other site? ─┬─► authenticate ─► routes ─► snapshots
+//	components ──► Dial (memory) ┘                └─► cluster
 //
 // The Server only reads snapshots of the pipeline, except that /-/reload calls Config.Reload.
 //
 // Invariant: no response from this package contains a secret of the configuration. Values of secret
 // types are hidden when they are encoded. The support bundle also contains sources, flags and the
 // environment, and redacts these separately (see sourceRedactor).
+//
+// Invariant: a new route is closed to the pages of other sites and, with Config.RestrictClients, to
+// anonymous remote clients. access.go lists the exceptions.
 //
 // Invariant: Apply replaces all settings of the Listener or none.
 package web

@@ -146,39 +146,6 @@ func (l *Listener) IsOutdated() bool {
 // HasPassword reports whether the http block sets a password.
 func (l *Listener) HasPassword() bool { return l.access.Load().basic != nil }
 
-// authenticate passes a request to next if it is authenticated, needs no authentication, or is
-// divvy's own scrape of a component.
-func (l *Listener) authenticate(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		a := l.access.Load()
-		if isOwnScrape(r) {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		if !listener.AdmitClient(w, r, listener.User, a.acceptsClientCert(r)) {
-			http.Error(w, "the http block does not accept this client certificate", http.StatusForbidden)
-			return
-		}
-		if a.isAuthorised(r) {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		w.Header().Set("WWW-Authenticate", `Basic realm="Restricted"`)
-		http.Error(w, "Unauthorized", http.StatusUnauthorized)
-	})
-}
-
-// isOwnScrape reports whether r is a scrape of a component by this process. Other clients in the
-// process send no timeout header, and may be following a redirect from an untrusted server.
-func isOwnScrape(r *http.Request) bool {
-	_, inMemory := r.Context().Value(http.LocalAddrContextKey).(memoryAddr)
-	return inMemory &&
-		r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "" &&
-		strings.HasPrefix(path.Clean(r.URL.Path), componentPrefix)
-}
-
 // isTrustedClient reports whether the client of r is this process, or has the password.
 func (l *Listener) isTrustedClient(r *http.Request) bool {
 	a := l.access.Load()
@@ -186,11 +153,6 @@ func (l *Listener) isTrustedClient(r *http.Request) bool {
 		return true
 	}
 	return a.basic != nil && a.hasPassword(r)
-}
-
-// isAuthorised reports whether r has the password or does not need it.
-func (a *accessConfig) isAuthorised(r *http.Request) bool {
-	return a.basic == nil || !a.filter.requiresAuth(r.URL.Path) || a.hasPassword(r)
 }
 
 func (a *accessConfig) hasPassword(r *http.Request) bool {

@@ -49,6 +49,12 @@ type Config struct {
 
 	Secrets *redact.Set // masked in the pages, the API and the support bundle; may be nil
 
+	Hosts listener.Hosts // names by which clients may address the server
+
+	// RestrictClients gives remote clients only publicPaths unless they authenticate, and local
+	// ones everything without a password. The filter of the http block then has no effect.
+	RestrictClients bool
+
 	// AnyProbeTarget makes components trust every client: see component.WithUntrustedClient.
 	AnyProbeTarget bool
 
@@ -74,12 +80,16 @@ type Server struct {
 	bundle   *bundleHandler
 	http     *http.Server
 	ui       *ui.UI
+	peers    http.Handler  // nil: clustering is disabled
 	shutdown chan struct{} // closed to end the streams
 }
 
 // New returns a Server for cfg.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, bundle: newBundleHandler(cfg), shutdown: make(chan struct{})}
+	if cfg.Node != nil {
+		s.peers = cfg.Node.Handler()
+	}
 
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
@@ -132,9 +142,9 @@ func (s *Server) Run(ctx context.Context) error {
 	return failed
 }
 
-// newRouter returns the handler for all paths. The path prefix applies only to the UI and its API,
-// not to probes or the component API.
-func (s *Server) newRouter() http.Handler {
+// newRouter returns the handler for the paths of users. The path prefix applies only to the UI and
+// its API, not to probes or the component API.
+func (s *Server) newRouter() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{
 		ErrorLog:          slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelError),
@@ -142,17 +152,11 @@ func (s *Server) newRouter() http.Handler {
 		EnableOpenMetrics: true,
 	}))
 
-	mux.HandleFunc("/-/ready", s.serveReady)
+	mux.HandleFunc(readyPath, s.serveReady)
 	mux.HandleFunc("/-/healthy", s.serveHealthy)
 	mux.HandleFunc("/-/reload", s.maskSecrets(s.serveReload))
 	mux.HandleFunc("GET /-/support", s.bundle.serve)
 	mux.HandleFunc("/api/v0/component/", s.forwardToComponent)
-
-	for _, prefix := range clusterRoutes {
-		mux.HandleFunc(prefix, func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "clustering is disabled", http.StatusNotFound)
-		})
-	}
 
 	if s.cfg.Pprof {
 		mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -203,7 +207,7 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 		// Pages link to these paths, and a proxy may forward only paths below the prefix. The
 		// authentication filter also applies to the path without the prefix.
 		for _, path := range []string{"/metrics", "/-/support", "/api/v0/component/"} {
-			mux.Handle("GET "+prefix+path, http.StripPrefix(prefix, s.cfg.Listener.authenticate(mux)))
+			mux.Handle("GET "+prefix+path, http.StripPrefix(prefix, s.authenticate(mux)))
 		}
 		mux.Handle("GET "+prefix, http.RedirectHandler(prefix+"/", http.StatusFound))
 		mux.Handle("GET /{$}", http.RedirectHandler(prefix+"/", http.StatusFound))
@@ -247,6 +251,13 @@ func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
 		w.Header().Set("Allow", "GET, POST")
 		http.Error(w, "use GET or POST to reload", http.StatusMethodNotAllowed)
+		return
+	}
+
+	// Without Sec-Fetch-Site, an image on another site looks like an address that the user entered.
+	isUnmarkedGet := r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") == ""
+	if isUnmarkedGet && listener.IsBrowser(r) {
+		http.Error(w, "a page of another site may have sent this request: use POST to reload", http.StatusForbidden)
 		return
 	}
 

@@ -5,6 +5,7 @@ import (
 	"net/http/pprof"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/listener"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/redact"
 )
@@ -42,6 +43,6 @@ func newPprof(env kinds.Env, args pprofArguments) (kinds.Instance[pprofArguments
 		if env.IsPprofDisabled {
 			return portSettings{closedBy: "divvy runs with --server.http.enable-pprof=false"}
 		}
-		return portSettings{endpoint: a.Endpoint, handler: mux}
+		return portSettings{endpoint: a.Endpoint, handler: listener.SiteGuard{Hosts: env.Hosts}.Wrap(mux)}
 	})
 }

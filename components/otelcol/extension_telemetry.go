@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/otel/instrument"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -43,7 +44,8 @@ func newTelemetry(env kinds.Env, args telemetryArguments) (kinds.Instance[teleme
 		ErrorHandling: promhttp.ContinueOnError,
 	}))
 
+	guard := listener.SiteGuard{Hosts: env.Hosts, MonitorPaths: []string{"/metrics"}}
 	return newExtensionServer(env, args, func(a telemetryArguments) portSettings {
-		return portSettings{endpoint: a.Endpoint, handler: mux, isOptional: a.IsOptional}
+		return portSettings{endpoint: a.Endpoint, handler: guard.Wrap(mux), isOptional: a.IsOptional}
 	})
 }

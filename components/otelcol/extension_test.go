@@ -3,12 +3,14 @@ package otelcol
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/base/listener"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/testkit/testcert"
 )
@@ -62,6 +64,39 @@ func TestPprofListensUnlessItIsDisabled(t *testing.T) {
 
 	startNode(t, t.TempDir(), text)
 	awaitPage(t, pageClient, url, "200 goroutine profile")
+}
+
+func TestAdministrativePortsRejectOtherSites(t *testing.T) {
+	f := func(kind, path string, scrapeStatus int) {
+		t.Helper()
+		addr := reserveAddrs(t, 1)[0]
+		url := fmt.Sprint("http://", addr, path)
+		env := kinds.Env{Dir: t.TempDir(), Gatherer: prometheus.NewRegistry(), Hosts: listener.Hosts{Allowed: []string{"proxy.example"}}}
+		startNodeWithEnv(t, env, buildExtensionConfig(kind, addr, ""))
+		awaitPage(t, pageClient, url, "200 ")
+
+		check := func(host, header, value string, want int) {
+			t.Helper()
+			req, _ := http.NewRequest(http.MethodGet, url, nil)
+			req.Host = host
+			req.Header.Set(header, value)
+
+			resp, err := pageClient.Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp.Body.Close()
+			if resp.StatusCode != want {
+				t.Errorf("%s as %s with %s: got %d, want %d", kind, host, value, resp.StatusCode, want)
+			}
+		}
+		check("other.example", "User-Agent", "Mozilla/5.0", 403)
+		check("other.example", "User-Agent", "Prometheus/3", scrapeStatus)
+		check("proxy.example", "User-Agent", "Mozilla/5.0", 200)
+		check("localhost", "Sec-Fetch-Site", "cross-site", 403)
+	}
+	f("pprof", "/debug/pprof/cmdline", 403)
+	f("telemetry", "/metrics", 200)
 }
 
 func TestTelemetryToleratesAPortInUseOnlyIfOptional(t *testing.T) {

@@ -31,6 +31,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
@@ -170,6 +171,9 @@ type Env struct {
 
 	// IsPprofDisabled says that the process must not serve its own profiles.
 	IsPprofDisabled bool
+
+	// Hosts are the names by which clients may address the ports that show divvy's own state.
+	Hosts listener.Hosts
 
 	// IsTrial says that the instance gets a given input and is then stopped, as in divvy try. An
 	// instance that writes periodically writes its results when it stops, and a source may skip old logs.

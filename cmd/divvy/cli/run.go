@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"errors"
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -26,12 +28,12 @@ func newRunCommand(con console) *cobra.Command {
 				return err
 			}
 
-			if !cmd.Flags().Changed("config.watch") {
-				watch, err := node.ParseWatchVariable(os.Getenv(node.WatchVariable))
-				if err != nil {
-					return err
-				}
-				cfg.WatchConfig = watch
+			err = errors.Join(
+				applyVariable(cmd, "config.watch", node.WatchVariable),
+				applyVariable(cmd, "server.http.restrict-clients", node.RestrictVariable),
+			)
+			if err != nil {
+				return err
 			}
 
 			return node.RunProcess(cmd.Context(), cfg, path, con.err)
@@ -40,4 +42,17 @@ func newRunCommand(con console) *cobra.Command {
 	cfg.RegisterFlags(cmd.Flags())
 	configfile.AddConfigFlag(cmd, &locations)
 	return cmd
+}
+
+// applyVariable sets a boolean flag from an environment variable, unless the command line has it.
+func applyVariable(cmd *cobra.Command, flag, variable string) error {
+	value := os.Getenv(variable)
+	if value == "" || cmd.Flags().Changed(flag) {
+		return nil
+	}
+
+	if err := cmd.Flags().Set(flag, value); err != nil {
+		return fmt.Errorf("$%s is %q; use true or false", variable, value)
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 // A lineWaiter is a log in which a test waits for lines.
@@ -113,4 +116,25 @@ func TestVersionDescribesBuild(t *testing.T) {
 			t.Errorf("lacks %q:\n%s", part, &out)
 		}
 	}
+}
+
+func TestVariableIsTheDefaultOfItsFlag(t *testing.T) {
+	f := func(value string, args []string, want bool, wantErr string) {
+		t.Helper()
+		t.Setenv("DIVVY_EXAMPLE", value)
+		cmd := new(cobra.Command)
+		got := cmd.Flags().Bool("example", false, "")
+		if err := cmd.ParseFlags(args); err != nil {
+			t.Fatal(err)
+		}
+
+		err := applyVariable(cmd, "example", "DIVVY_EXAMPLE")
+		if *got != want || fmt.Sprint(err) != wantErr {
+			t.Errorf("%q with %q: got %t and %v", value, args, *got, err)
+		}
+	}
+	f("", nil, false, "<nil>")
+	f("true", nil, true, "<nil>")
+	f("true", []string{"--example=false"}, false, "<nil>")
+	f("yes", nil, false, `$DIVVY_EXAMPLE is "yes"; use true or false`)
 }

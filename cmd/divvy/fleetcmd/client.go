@@ -312,6 +312,8 @@ func (e *statusError) suggestRemedy() string {
 	switch {
 	case e.isTap && e.status == http.StatusForbidden:
 		return "" // live debugging is off, and the text says how to enable it
+	case strings.Contains(e.text, "--server.http."):
+		return "" // the node names its own setting
 	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
 		return "give --username and --password-file, or --bearer-token-file"
 	case e.status == http.StatusNotFound:

@@ -151,6 +151,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		OrderTimeout:    c.cfg.Cluster.OrderTimeout,
 		IsReady:         func() bool { return c.server.IsReady() }, // the server is created later
 		IsPprofDisabled: !c.cfg.HTTP.Pprof,
+		Hosts:           c.cfg.HTTP.loadHosts(),
 	}
 	if node := c.cluster.node; node != nil {
 		env.SendUpdate = node.SendUpdate
@@ -216,6 +217,9 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 		PlanState:      func(ctx context.Context) any { return c.describeState(ctx) },
 		TrySnippet:     new(snippetRunner).run,
 		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
+
+		Hosts:           c.cfg.HTTP.loadHosts(),
+		RestrictClients: c.cfg.HTTP.RestrictClients,
 
 		Bundle: web.BundleConfig{
 			Refused: c.cfg.HTTP.BundleRefused,

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -40,6 +42,18 @@ type HTTPConfig struct {
 	BundleRefused bool   // /-/support responds with 403
 
 	AnyProbeTarget bool // anonymous clients may choose where blackbox and snmp send credentials
+
+	AllowedHosts    []string // see listener.Hosts
+	RestrictClients bool     // remote clients must authenticate
+}
+
+// RestrictVariable has the default of --server.http.restrict-clients.
+const RestrictVariable = "DIVVY_RESTRICT_CLIENTS"
+
+// loadHosts returns the names by which clients may address divvy's own ports.
+func (c *HTTPConfig) loadHosts() listener.Hosts {
+	machine, _ := os.Hostname() // without it, clients have the other names
+	return listener.Hosts{Own: []string{machine, c.ListenAddr}, Allowed: c.AllowedHosts}
 }
 
 // DefaultConfig returns the defaults of the flags of divvy run.
@@ -91,6 +105,12 @@ func (c *HTTPConfig) registerFlags(fs *pflag.FlagSet) {
 		"let anonymous clients have the blackbox and snmp exporters send credentials to any target")
 	fs.BoolVar(&c.BundleRefused, "server.http.disable-support-bundle", c.BundleRefused,
 		"do not serve the support bundle under /-/support")
+	fs.StringSliceVar(&c.AllowedHosts, "server.http.allowed-hosts", c.AllowedHosts,
+		"host `names` that requests may have besides localhost and IP addresses, such as a proxy's, or *; "+
+			"empty: names are checked only on loopback")
+	fs.BoolVar(&c.RestrictClients, "server.http.restrict-clients", c.RestrictClients,
+		"give remote clients only readiness and metrics unless they authenticate, and ask no password on loopback; "+
+			"by default $"+RestrictVariable)
 }
 
 // Validate returns all errors in c, joined. Each error names the flag and its valid values.
@@ -113,6 +133,12 @@ func (c *HTTPConfig) validate() error {
 	} {
 		if _, _, err := net.SplitHostPort(f.addr); err != nil {
 			errs = append(errs, fmt.Errorf("--%s %q is not host:port", f.flag, f.addr))
+		}
+	}
+
+	for _, name := range c.AllowedHosts {
+		if name != "*" && strings.ContainsAny(name, "/* ") {
+			errs = append(errs, fmt.Errorf("--server.http.allowed-hosts %q is no host name; write divvy.example.org, or * for all", name))
 		}
 	}
 

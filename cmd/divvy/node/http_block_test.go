@@ -242,19 +242,51 @@ func TestBasicAuthAndFilter(t *testing.T) {
 		}
 	}
 	load("")
-	f("/-/ready", "", "", 401)
-	f("/-/ready", "a", "c", 401)
-	f("/-/ready", "c", "b", 401)
-	f("/-/ready", "a", "b", 200)
-	load("  filter {\n   paths = [\"/metrics\", \"/debug\"]\n  }\n")
 	f("/-/ready", "", "", 200)
+	f("/-/healthy", "", "", 401)
+	f("/-/healthy", "a", "c", 401)
+	f("/-/healthy", "c", "b", 401)
+	f("/-/healthy", "a", "b", 200)
+	load("  filter {\n   paths = [\"/metrics\", \"/debug\"]\n  }\n")
+	f("/-/healthy", "", "", 200)
 	f("/metrics", "", "", 401)
 	f("//metrics", "", "", 401)
 	f("/x/../metrics", "", "", 401)
 	f("/debug/pprof/", "", "", 401)
 	f("/metrics", "a", "b", 200)
 	load("  filter {\n   paths = [\"/-/\"]\n   authenticate_matching_paths = false\n  }\n")
-	f("/-/ready", "", "", 200)
+	f("/-/healthy", "", "", 200)
 	f("/-/../metrics", "", "", 401)
 	f("/metrics", "", "", 401)
+}
+
+func TestFlagsForAccessReachTheServer(t *testing.T) {
+	c := startCollector(t, "", func(cfg *Config) {
+		cfg.HTTP.AllowedHosts = []string{"proxy.example"}
+		cfg.HTTP.RestrictClients = true
+	})
+	f := func(host string, header http.Header, want int) {
+		t.Helper()
+		req, err := http.NewRequest(http.MethodGet, "http://"+c.Addr()+"/api/v0/web/peers", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Host = host
+		req.Header = header
+
+		res, err := c.client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if res.StatusCode != want {
+			t.Errorf("%s with %v: %d, want %d", host, header, res.StatusCode, want)
+		}
+	}
+
+	machine, _ := os.Hostname()
+	f(machine, http.Header{}, 200)
+	f("proxy.example", http.Header{}, 200)
+	f("other.example", http.Header{}, 403)
+	f("localhost", http.Header{"X-Prometheus-Scrape-Timeout-Seconds": {"10"}}, 403)
 }

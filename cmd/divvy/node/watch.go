@@ -2,10 +2,8 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
@@ -27,19 +25,6 @@ const (
 	// a program replaces it.
 	removalSettleTime = 10 * time.Second
 )
-
-// ParseWatchVariable parses the value of WatchVariable.
-func ParseWatchVariable(value string) (bool, error) {
-	if value == "" {
-		return false, nil
-	}
-
-	watch, err := strconv.ParseBool(value)
-	if err != nil {
-		return false, fmt.Errorf("$%s is %q; use true or false", WatchVariable, value)
-	}
-	return watch, nil
-}
 
 // A configWatcher reloads the configuration when its files differ from those of the latest load,
 // whether or not that load succeeded.

@@ -101,13 +101,6 @@ func TestWatchReloadsAChangeFromBeforeItsStart(t *testing.T) {
 	}
 }
 
-func TestInvalidWatchVariableIsAnError(t *testing.T) {
-	_, err := ParseWatchVariable("yes")
-	if err == nil || !strings.Contains(err.Error(), WatchVariable) {
-		t.Errorf("got %v; want an error that names the variable", err)
-	}
-}
-
 func TestWatchReloadsAMergedFile(t *testing.T) {
 	overlay := filepath.Join(t.TempDir(), "site.yaml")
 	setLevel := func(level string) {
