@@ -98,8 +98,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
-            # Older images ignore this variable, but would reject the flag --config.watch.
+            # Older images ignore these variables, but would reject their flags.
             - name: DIVVY_CONFIG_WATCH
+              value: "true"
+            # Other pods get only readiness and metrics unless they authenticate.
+            - name: DIVVY_RESTRICT_CLIENTS
               value: "true"
           ports:
             - name: http

@@ -91,7 +91,7 @@ func (r *release) saveState() {
 
 	pods, _ := r.listPods()
 	for _, p := range pods {
-		metrics, err := api.send(http.MethodGet, p.proxyPath(divvyPort, "/metrics"), "")
+		metrics, err := p.readMetrics()
 		save(p.incarnation()+".metrics", metrics, err)
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
+	"net/http"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -167,7 +169,12 @@ func (r *release) waitForCluster() {
 	r.logStep("the cluster consists of %s", strings.Join(list, ", "))
 }
 
-type peer struct{ State string }
+var participantsMetric = regexp.MustCompile(`(?m)^cluster_node_peers\{.*state="participant".*\} (\d+)$`)
+
+// readMetrics returns divvy's own metrics. The API is closed to the API server's proxy.
+func (p pod) readMetrics() ([]byte, error) {
+	return api.send(http.MethodGet, p.proxyPath(divvyPort, "/metrics"), "")
+}
 
 func (r *release) checkCluster() error {
 	pods := r.pods()
@@ -176,14 +183,14 @@ func (r *release) checkCluster() error {
 			return fmt.Errorf("%s is not ready", p.Metadata.Name)
 		}
 
-		var peers []peer
-		if err := api.get(p.proxyPath(divvyPort, "/api/v0/web/peers"), &peers); err != nil {
+		metrics, err := p.readMetrics()
+		if err != nil {
 			return err
 		}
 
-		peers = slices.DeleteFunc(peers, func(p peer) bool { return p.State != "participant" })
-		if len(peers) != len(pods) {
-			return fmt.Errorf("%s lists %d of %d pods as participants", p.Metadata.Name, len(peers), len(pods))
+		match := participantsMetric.FindSubmatch(metrics)
+		if match == nil || string(match[1]) != strconv.Itoa(len(pods)) {
+			return fmt.Errorf("%s does not list %d participants: %q", p.Metadata.Name, len(pods), match)
 		}
 	}
 	return nil

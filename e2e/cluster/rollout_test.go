@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -95,9 +96,12 @@ func (r *release) changeConfig(label string) {
 	r.kubectl("annotate", "pods", "--selector=app.kubernetes.io/name=divvy", "--overwrite", "divvy-test/config="+label)
 	r.waitUntil(2*time.Minute, "every pod has the new component", func() error {
 		for _, p := range r.pods() {
-			path := p.proxyPath(divvyPort, "/api/v0/web/components/prometheus.scrape."+label)
-			if err := api.get(path, new(object)); err != nil {
+			metrics, err := p.readMetrics()
+			if err != nil {
 				return err
+			}
+			if !bytes.Contains(metrics, []byte(`"prometheus.scrape.`+label+`"`)) {
+				return fmt.Errorf("%s has no metrics of it", p.Metadata.Name)
 			}
 		}
 		return nil

@@ -142,5 +142,6 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 	f("controller.type=deployment,logs.pods.source=files", "logs.pods.source=api")
 	f("autoscaling.keda.enabled=true", "cannot be autoscaled")
 	f("tls.enabled=true", "tls.existingSecret")
+	f("largeCluster.enabled=true,http.existingSecret=a,http.restrictClients=false", "http.restrictClients=true")
 	f("logs.auth.tokenKey=a", "logs.auth.existingSecret")
 }

@@ -35,7 +35,12 @@ type object struct {
 	Spec     struct {
 		Replicas *int
 		Template struct {
-			Spec struct{ Containers []struct{ Args []string } }
+			Spec struct {
+				Containers []struct {
+					Args []string
+					Env  []struct{ Name, Value string }
+				}
+			}
 		}
 	}
 }

@@ -339,6 +339,15 @@ cluster:
   waitForSize: auto
   waitTimeout: 60s
 
+# The web pages and the API on port 12345.
+http:
+  # Other pods get only readiness, divvy's own metrics and the number for autoscalers, unless they
+  # have the password. kubectl exec and port-forward need none. If false, a password applies to
+  # every client and all but readiness, and without one any pod can read all targets.
+  restrictClients: true
+  # A Secret with the keys username and password. New contents apply without a restart.
+  existingSecret: ""
+
 # TLS between the pods and for the web pages on port 12345, but not for OTLP. During the
 # rollout that turns it on or off, old and new pods form separate clusters.
 tls:

@@ -47,6 +47,12 @@
 {{- fail "a certificate is set, but TLS is off: set tls.enabled=true, or remove tls.existingSecret and tls.issuerRef" -}}
 {{- end -}}
 
+{{- if and ($v.http).existingSecret (not (include "divvy.isOnByDefault" $v.http.restrictClients)) -}}
+{{- if or $v.autoscaling.keda.enabled $parts.watchesAgents -}}
+{{- fail "KEDA and the scrapes of agents have no password: set http.restrictClients=true" -}}
+{{- end -}}
+{{- end -}}
+
 {{- if $parts.autoscaled -}}
 {{- include "divvy.loadWorkloads" . -}}
 {{- $cluster := first .Workloads -}}

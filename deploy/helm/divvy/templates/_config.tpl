@@ -8,7 +8,7 @@ of the configuration language. The templates of the parts get the context with P
 {{- $_ := set $context "Endpoints" (include "divvy.endpoints" . | fromJsonArray) -}}
 
 {{- $sections := list -}}
-{{- range list "tls" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "agents" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsSteps" "logsSteps" "secretFiles" "metricsWriter" "logsWriter" "tracesWriter" -}}
+{{- range list "http" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "agents" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsSteps" "logsSteps" "secretFiles" "metricsWriter" "logsWriter" "tracesWriter" -}}
 {{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}
 {{- end -}}
 {{- include "divvy.config.applySettings" (list .Values (compact $sections | join "\n\n")) -}}
@@ -39,7 +39,18 @@ clustering {
 	}
 {{- end -}}
 
-{{- define "divvy.config.tls" -}}
+{{- define "divvy.config.http" -}}
+{{- $hasPassword := (.Values.http).existingSecret }}
+{{- if $hasPassword }}
+local.file "http_username" {
+	filename = "/etc/divvy-secrets/http/username"
+}
+
+local.file "http_password" {
+	filename  = "/etc/divvy-secrets/http/password"
+	is_secret = true
+}
+{{ end }}
 {{- if .Values.tls.enabled }}
 // Components read the certificate, so that a renewal applies without a reload.
 local.file "tls_certificate" {
@@ -50,12 +61,23 @@ local.file "tls_key" {
 	filename  = "/etc/divvy-secrets/tls/tls.key"
 	is_secret = true
 }
-
+{{ end }}
+{{- if or $hasPassword .Values.tls.enabled }}
 http {
+	{{- if $hasPassword }}
+	auth {
+		basic {
+			username = string.trim_space(local.file.http_username.content)
+			password = string.trim_space(convert.nonsensitive(local.file.http_password.content))
+		}
+	}
+	{{- end }}
+	{{- if .Values.tls.enabled }}
 	tls {
 		cert_pem = local.file.tls_certificate.content
 		key_pem  = local.file.tls_key.content
 	}
+	{{- end }}
 }
 {{- end }}
 {{- end -}}

@@ -114,9 +114,14 @@ args:
   {{- include "divvy.pod.args" . | nindent 2 }}
 env:
   {{- include "divvy.pod.addressEnv" . | nindent 2 }}
-  # Older images ignore this variable, but would reject the flag --config.watch.
+  # Older images ignore these variables, but would reject their flags.
   - name: DIVVY_CONFIG_WATCH
     value: "true"
+  {{- if include "divvy.isOnByDefault" ($v.http).restrictClients }}
+  # Other pods get only readiness and metrics unless they authenticate.
+  - name: DIVVY_RESTRICT_CLIENTS
+    value: "true"
+  {{- end }}
   {{- if and .Parts.podMetadata (not $v.otlp.hostOnly) }}
   - name: DIVVY_POD_METADATA_ON_DEMAND
     value: "true"

@@ -25,6 +25,11 @@ tls:
   name: {{ .Values.tls.existingSecret | default (print $name "-tls") | quote }}
   files: {ca.crt: ca.crt, tls.crt: tls.crt, tls.key: tls.key}
 {{- end }}
+{{- with (.Values.http).existingSecret }}
+http:
+  name: {{ quote . }}
+  files: {username: username, password: password}
+{{- end }}
 {{- range include "divvy.endpoints" . | fromJsonArray }}
 {{- $auth := .auth }}
 {{- if $auth.existingSecret }}
