@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
@@ -66,7 +67,8 @@ func (s *Certificates) Generation() uint64 {
 }
 
 // Verify returns the reason why a peer with the same authorities rejects this node's certificate, or nil.
-func (s *Certificates) Verify() error {
+// The peer expects it to be valid for name.
+func (s *Certificates) Verify(name string) error {
 	s.mu.Lock()
 	der := slices.Concat(s.own.Certificate...)
 	authorities := s.authorities
@@ -76,7 +78,7 @@ func (s *Certificates) Verify() error {
 	if err != nil {
 		return err
 	}
-	return VerifyChain(chain, authorities)
+	return cmp.Or(VerifyChain(chain, authorities), chain[0].VerifyHostname(name))
 }
 
 // VerifyChain verifies a node's certificate, which is the first of chain, at the current time.

@@ -19,7 +19,7 @@ func TestStoreFollowsRenewalsAndAuthorities(t *testing.T) {
 			s.Set(&own.Pair, pool)
 
 			time.Sleep(after)
-			if got, err := s.Generation(), s.Verify(); got != wantGeneration || (err == nil) != wantValid {
+			if got, err := s.Generation(), s.Verify(testcert.ServerName); got != wantGeneration || (err == nil) != wantValid {
 				t.Errorf("generation %d, error %v; want %d, valid: %t", got, err, wantGeneration, wantValid)
 			}
 		}
@@ -33,6 +33,10 @@ func TestStoreFollowsRenewalsAndAuthorities(t *testing.T) {
 
 		renewed := ca.Issue(time.Hour)
 		f(renewed, ca, 0, 2, true)
+
+		if err := s.Verify("other.test"); err == nil {
+			t.Error("the certificate is valid for another name")
+		}
 
 		other := testcert.New("second")
 		f(renewed, other, 0, 2, false)

@@ -1,12 +1,12 @@
 // Package credentials holds the cluster's secrets and certificates, and decides which of them a node
 // uses while their files change. It does no I/O.
 //
-// The file has the secret with which the node signs, and further ones that it accepts:
+// The file has the secret for the node's own requests, and further ones that it accepts:
 //
 //	SECRET
 //	accept: SECRET
 //
-// A secret may span lines. The word none stands for requests without a signature.
+// A secret may span lines. The word none stands for gossip in clear text.
 package credentials
 
 import (
@@ -21,7 +21,7 @@ import (
 // A Secret is the text from which keys are derived.
 type Secret string
 
-// None is the secret of unsigned requests.
+// None is the absence of a secret.
 const None Secret = ""
 
 // minBytes is the minimum length of a secret. A shorter one could be guessed.
@@ -77,7 +77,7 @@ func Parse(content []byte) (List, error) {
 	return list, nil
 }
 
-// IsOpen reports whether unsigned requests are accepted.
+// IsOpen reports whether the list has None.
 func (l List) IsOpen() bool { return slices.Contains(l, None) }
 
 const (

@@ -1,9 +1,7 @@
 package member
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"net/http"
 	"slices"
 	"sync"
@@ -15,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 )
 
-// A peerClient sends signed requests to peers, and records their responses in the clusterState.
+// A peerClient sends requests to peers, and records their responses in the clusterState.
 type peerClient struct {
 	cfg      *Config
 	state    *clusterState
@@ -23,6 +21,8 @@ type peerClient struct {
 
 	http *http.Client
 	keys *keyring
+
+	provenAt atomic.Pointer[time.Time] // when a peer of 0.6.0 last passed a challenge
 }
 
 func newPeerClient(cfg *Config, state *clusterState, live *liveness, keys *keyring) *peerClient {
@@ -39,11 +39,12 @@ func newPeerClient(cfg *Config, state *clusterState, live *liveness, keys *keyri
 // connections within four seconds.
 func newHTTPClient(cfg *Config) *http.Client {
 	t := &http.Transport{
-		DialContext:     cfg.Dial,
-		DialTLSContext:  http1.NewHTTP2Dialer(cfg.Dial, cfg.TLS, cfg.CurrentCAs, dialTimeout),
-		IdleConnTimeout: idleTimeout,
-		Protocols:       new(http.Protocols),
-		HTTP2:           &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
+		DialContext:        cfg.Dial,
+		DialTLSContext:     http1.NewHTTP2Dialer(cfg.Dial, cfg.TLS, cfg.CurrentCAs, dialTimeout),
+		IdleConnTimeout:    idleTimeout,
+		Protocols:          new(http.Protocols),
+		DisableCompression: true, // 0.6.0 signs the compressed body
+		HTTP2:              &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
 	}
 	t.Protocols.SetHTTP2(true)
 	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
@@ -54,34 +55,14 @@ func newHTTPClient(cfg *Config) *http.Client {
 	}
 }
 
-// A rejectionError is the response of a peer that rejected a message.
-type rejectionError struct{ status, text string }
-
-// Error returns the status and the peer's reason.
-func (r rejectionError) Error() string { return "peer returned " + r.status + ": " + r.text }
-
-// newRequest returns a request to a route of a peer, signed by s.
-func (c *peerClient) newRequest(ctx context.Context, s signer, route string, body []byte) (*http.Request, signature, error) {
-	scheme := "http://"
-	if c.cfg.TLS != nil {
-		scheme = "https://"
-	}
-
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+route, bytes.NewReader(body))
-	if err != nil {
-		return nil, signature{}, err
-	}
-	return r, signature{s, s.signRequest(r, c.cfg.Cluster, body)}, nil
-}
-
 // roundTrip sends a message and returns the response, after passing its entries and pulse to the
 // roster.
 func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Message) (roster.Message, error) {
-	return c.roundTripAs(ctx, c.keys.primary(), addr, msg)
+	return c.roundTripAs(ctx, peerCall{secret: c.keys.primary(), addr: addr}, msg)
 }
 
-// roundTripAs is like roundTrip with the given key.
-func (c *peerClient) roundTripAs(ctx context.Context, s signer, addr string, msg roster.Message) (roster.Message, error) {
+// roundTripAs is like roundTrip with the secret, address and recipient of call.
+func (c *peerClient) roundTripAs(ctx context.Context, call peerCall, msg roster.Message) (roster.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	if c.liveness.isStalled() {
@@ -90,19 +71,14 @@ func (c *peerClient) roundTripAs(ctx context.Context, s signer, addr string, msg
 
 	msg.Sender = c.cfg.Name
 	msg.Instance = c.state.self
-	req, sig, err := c.newRequest(ctx, s, addr+messagePath, roster.EncodeMessage(msg))
+	call.route = messageRoute
+	call.body = roster.EncodeMessage(msg)
+
+	x, err := c.start(ctx, call)
 	if err != nil {
 		return roster.Message{}, err
 	}
-
-	sent := time.Now()
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return roster.Message{}, err
-	}
-	defer resp.Body.Close()
-
-	reply, err := c.readReply(resp, sig)
+	reply, err := x.readMessage()
 	if err != nil {
 		return reply, err
 	}
@@ -110,32 +86,12 @@ func (c *peerClient) roundTripAs(ctx context.Context, s signer, addr string, msg
 	// The round trip ends at now, or a wait for the lock or the CPU would count as a skew.
 	c.state.update(func(r *roster.Roster, now time.Time) {
 		r.Learn(now, reply.Entries...)
-		r.Compare(now, reply.Sender, reply.Pulse(), now.Sub(sent))
+		r.Compare(now, reply.Sender, reply.Pulse(), now.Sub(x.sentAt))
 		if msg.Kind == roster.Sync {
-			r.RecordSync(reply.Sender, sent)
+			r.RecordSync(reply.Sender, x.sentAt)
 		}
 	})
 	return reply, nil
-}
-
-// readReply reads, verifies and decodes the response to the message with that signature.
-func (c *peerClient) readReply(resp *http.Response, sig signature) (roster.Message, error) {
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
-	if err != nil {
-		return roster.Message{}, err
-	}
-
-	switch {
-	case resp.StatusCode == http.StatusNotFound:
-		return roster.Message{}, errNoRoute
-	case resp.StatusCode != http.StatusOK:
-		return roster.Message{}, rejectionError{resp.Status, firstLine(b)}
-	}
-
-	if err := sig.verifyResponse(resp, c.cfg.Cluster, sig.nonce, b); err != nil {
-		return roster.Message{}, err
-	}
-	return roster.DecodeMessage(b)
 }
 
 // sendEntries performs a Send action and records the acknowledgement.
@@ -247,7 +203,8 @@ func (c *peerClient) trySend(ctx context.Context, msg componentMessage) bool {
 
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	_, err := c.roundTrip(ctx, addr, roster.Message{Kind: roster.Note, Component: msg.component, Note: msg.payload})
+	call := peerCall{secret: c.keys.primary(), addr: addr, recipient: msg.node}
+	_, err := c.roundTripAs(ctx, call, roster.Message{Kind: roster.Note, Component: msg.component, Note: msg.payload})
 	if err != nil {
 		c.cfg.Log.Debug("cannot send a message to a peer",
 			"peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)

@@ -65,8 +65,9 @@ type Config struct {
 	Log      *slog.Logger
 	Registry prometheus.Registerer
 
-	// Dial opens connections to peers; nil: a net.Dialer.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Dial opens connections to peers; nil: a net.Dialer, which connects from Source if that is set.
+	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
+	Source netip.Addr
 
 	// Stall is the delay of the loop that counts as a pause; 0: 1.5 s.
 	Stall time.Duration
@@ -129,7 +130,7 @@ const (
 	// maxActiveMessages exceeds maxSending plus queueWorkers, so that one peer cannot use it up.
 	maxActiveMessages = 256 // incoming messages that are handled concurrently
 
-	// A recorded signature allows guessing the secret offline, so the secret needs room for 128 bits.
+	// A recorded request allows guessing the secret offline, so the secret needs room for 128 bits.
 	minSecretBytes = 16
 )
 
@@ -144,7 +145,11 @@ func (c Config) withDefaults() Config {
 		c.Registry = prometheus.NewRegistry()
 	}
 	if c.Dial == nil {
-		c.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+		dialer := &net.Dialer{Timeout: dialTimeout}
+		if c.Source.IsValid() {
+			dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.Source, 0))
+		}
+		c.Dial = dialer.DialContext
 	}
 	if c.TLS != nil {
 		c.TLS = forceClientCert(c.TLS)

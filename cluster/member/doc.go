@@ -36,8 +36,9 @@
 //
 //	Open ─► Run … Ready … Leave ─► Run is cancelled ─► Close
 //
-// Peers authenticate with a certificate (Config.PeerCAs) or a secret (Config.Secret). With neither,
-// every client that reaches the listener is trusted.
+// Peers authenticate with a certificate (Config.PeerCAs) or a secret (Config.Secret). The secret also
+// encrypts all messages. With neither, every client that reaches the listener is trusted, so the
+// caller must listen on loopback.
 //
 // Invariant: the roster and the ckit states are accessed only with their mutex held, and no message
 // is sent while it is held.

@@ -2,9 +2,6 @@ package member
 
 import (
 	"bytes"
-	"cmp"
-	"crypto/hmac"
-	"net/http"
 	"slices"
 	"sync/atomic"
 
@@ -13,45 +10,48 @@ import (
 	"github.com/divvy-collector/divvy/cluster/credentials"
 )
 
-// A keyring holds the keys of the secrets in use. It is safe for concurrent use.
+// A keyring holds the secrets in use. It is safe for concurrent use.
 type keyring struct {
 	initial credentials.List
-	signers atomic.Pointer[[]signer] // the first one signs requests
-	gossip  *memberlist.Keyring      // empty without a secret
+	hasTLS  bool                             // certificates authenticate the peers
+	routes  atomic.Pointer[credentials.List] // the first one is for this node's requests
+	gossip  *memberlist.Keyring              // empty without a secret
 }
 
 // openKeyring reads the secrets of cfg.
 func openKeyring(cfg *Config) (*keyring, error) {
-	if cfg.ReadSecrets == nil {
-		return newKeyring(credentials.List{credentials.Secret(cfg.Secret)}), nil
+	list := credentials.List{credentials.Secret(cfg.Secret)}
+	if cfg.ReadSecrets != nil {
+		var err error
+		if list, err = cfg.ReadSecrets(); err != nil {
+			return nil, err
+		}
 	}
-
-	list, err := cfg.ReadSecrets()
-	if err != nil {
-		return nil, err
-	}
-	return newKeyring(list), nil
+	return newKeyring(list, cfg.PeerCAs != nil || cfg.CurrentCAs != nil), nil
 }
 
-func newKeyring(list credentials.List) *keyring {
-	k := &keyring{initial: list, gossip: &memberlist.Keyring{}}
+func newKeyring(list credentials.List, hasTLS bool) *keyring {
+	k := &keyring{initial: list, hasTLS: hasTLS, gossip: &memberlist.Keyring{}}
 	k.install(list)
 	return k
 }
 
-func newSigner(s credentials.Secret) signer { return signer{deriveKey([]byte(s), routesKey)} }
-
-// install replaces the keys.
+// install replaces the secrets.
 func (k *keyring) install(list credentials.List) {
-	var signers []signer
+	var secrets credentials.List
 	var keys [][]byte
 	for _, s := range list {
-		signers = append(signers, newSigner(s))
 		if s != credentials.None {
-			keys = append(keys, deriveKey([]byte(s), gossipKey))
+			secrets = append(secrets, s)
+			keys = append(keys, deriveKey(s, "", gossipPurpose))
 		}
 	}
-	k.signers.Store(&signers)
+
+	// Beside a secret, None opens only the gossip, unless the routes need a certificate anyway.
+	if len(secrets) == 0 || k.hasTLS {
+		secrets = list
+	}
+	k.routes.Store(&secrets)
 
 	// These calls fail only for keys of another size, unknown keys and the removal of the primary one.
 	// RemoveKey shifts a slice that readers may hold, unless it removes the last key. UseKey therefore moves all
@@ -74,26 +74,9 @@ func (k *keyring) configureGossip(c *memberlist.Config) {
 	c.GossipVerifyOutgoing = k.initial[0] != credentials.None
 }
 
-func (k *keyring) primary() signer { return (*k.signers.Load())[0] }
+// listAccepted returns the secrets that the routes accept.
+func (k *keyring) listAccepted() credentials.List { return *k.routes.Load() }
 
-func (k *keyring) accepts(s signer) bool {
-	return slices.ContainsFunc(*k.signers.Load(), func(other signer) bool { return hmac.Equal(other.key, s.key) })
-}
+func (k *keyring) primary() credentials.Secret { return k.listAccepted()[0] }
 
-// A signature is the key and the nonce of a request. The response must use the same ones.
-type signature struct {
-	signer
-	nonce string
-}
-
-// verifyRequest checks a request against each key. The error is that for the first.
-func (k *keyring) verifyRequest(r *http.Request, cluster string, body []byte) (_ signature, first error) {
-	for _, s := range *k.signers.Load() {
-		nonce, err := s.verifyRequest(r, cluster, body)
-		if err == nil {
-			return signature{s, nonce}, nil
-		}
-		first = cmp.Or(first, err)
-	}
-	return signature{}, first
-}
+func (k *keyring) accepts(s credentials.Secret) bool { return slices.Contains(k.listAccepted(), s) }

@@ -16,7 +16,7 @@ import (
 
 // A lifeline is a response whose body stays open. It carries one frame every pulseInterval:
 //
-//	| length uint8 | pulse |
+//	| length uint8 | pulse, in the envelope of the request |
 
 // errOtherInstance ends a lifeline whose pulses come from another incarnation.
 var errOtherInstance = errors.New("another instance responds at this address")
@@ -30,11 +30,20 @@ var errOldCredentials = errors.New("the credentials of the lifeline have changed
 // serveLifeline sends pulses until the peer disconnects, or this node leaves. It also ends with
 // the credentials of the request; the peer then opens another with its current ones.
 func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
-	sig, ok := s.admitRequest(w, r, nil)
-	if !ok {
+	request, ok := s.admitRequest(w, r, 0)
+	switch {
+	case !ok:
+		return
+	case s.liveness.isStalled():
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)
+		return
+	case s.liveness.hasEnded():
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 		return
 	}
-	sig.signResponse(w, r, s.cfg.Cluster, sig.nonce, nil)
+
+	s.state.recordRequest()
+	request.envelope.seal(w.Header(), replyPart, nil) // 0.6.0 needs the header
 
 	rc := http.NewResponseController(w)
 	timer := time.NewTimer(pulseInterval)
@@ -43,7 +52,7 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 	var deadline time.Time
 	verifiedAt := time.Now()
 
-	for s.keys.accepts(sig.signer) {
+	for pulses := 0; s.keys.accepts(request.secret); {
 		if time.Since(verifiedAt) > verifyInterval {
 			if s.verifyPeer(r) != nil {
 				return
@@ -56,8 +65,13 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 			_ = rc.SetWriteDeadline(deadline)
 		}
 
-		if err := s.writePulse(w); err != nil {
-			return
+		// A pulse claims that the slots up to its clock were served, so a stalled node writes none.
+		if !s.liveness.isStalled() {
+			b := request.envelope.seal(nil, pulsePart(pulses), roster.EncodePulse(s.state.currentPulse()))
+			if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil {
+				return
+			}
+			pulses++
 		}
 		if err := rc.Flush(); err != nil {
 			return
@@ -74,18 +88,6 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 		case <-timer.C:
 		}
 	}
-}
-
-// writePulse writes one frame. A pulse claims that the slots up to its clock were served, so a stalled node
-// writes none.
-func (s *peerServer) writePulse(w io.Writer) error {
-	if s.liveness.isStalled() {
-		return nil
-	}
-
-	b := roster.EncodePulse(s.state.currentPulse())
-	_, err := w.Write(append([]byte{byte(len(b))}, b...))
-	return err
 }
 
 // keepLifelines keeps a lifeline to each peer that the roster watches.
@@ -153,22 +155,20 @@ func (c *peerClient) keepLifeline(ctx context.Context, e roster.Entry) {
 func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	req, sig, err := c.newRequest(ctx, c.keys.primary(), e.Addr+lifelinePath, nil)
-	if err != nil {
-		return 0, err
-	}
 
+	secret := c.keys.primary()
 	generation := c.tlsGeneration()
-	resp, err := c.http.Do(req)
+	x, err := c.start(ctx, peerCall{secret: secret, addr: e.Addr, route: lifelineRoute})
 	if err != nil {
 		return 0, err
 	}
+	resp := x.response
 	defer resp.Body.Close()
 
 	if resp.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("peer %s returned %s", e.Addr, resp.Status)
 	}
-	if err := sig.verifyResponse(resp, c.cfg.Cluster, sig.nonce, nil); err != nil {
+	if err := x.verifyLifeline(); err != nil {
 		return 0, fmt.Errorf("peer %s: %w", e.Addr, err)
 	}
 
@@ -184,13 +184,18 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 			return pulses, err
 		}
 
-		p, err := roster.DecodePulse(b)
+		content, err := x.envelope.open(nil, pulsePart(pulses), b)
+		if err != nil {
+			return pulses, err
+		}
+
+		p, err := roster.DecodePulse(content)
 		switch {
 		case err != nil:
 			return pulses, err
 		case p.Instance != e.Instance:
 			return pulses, errOtherInstance
-		case !c.keys.accepts(sig.signer), generation != c.tlsGeneration():
+		case !c.keys.accepts(secret), generation != c.tlsGeneration():
 			return pulses, errOldCredentials
 		case !c.liveness.isStalled():
 			c.recordPulse(e.Name, p)

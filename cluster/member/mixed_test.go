@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/cluster/credentials"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
@@ -142,9 +143,10 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	bin := buildCkitNode(t)
 	x := startCkitNode(t, bin, "x")
 	y := startCkitNode(t, bin, "y", x.addr)
-	a := startNode(t, "a", x.addr)
+	openGossip := withSecrets(credentials.None, ourSecret)
+	a := startNodeWith(t, "a", openGossip, x.addr)
 	settle("one of ours joins two", 3, []*testNode{a}, []*ckitNode{x, y})
-	b := startNode(t, "b", y.addr)
+	b := startNodeWith(t, "b", openGossip, y.addr)
 	settle("another of ours joins", 4, []*testNode{a, b}, []*ckitNode{x, y})
 
 	tick := time.NewTicker(500 * time.Millisecond)
@@ -165,7 +167,7 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	settle("one of ours leaves", 3, []*testNode{a}, []*ckitNode{x, y})
 	y.sendRequest("POST", "/leave", "")
 	settle("one of theirs leaves", 2, []*testNode{a}, []*ckitNode{x})
-	b = startNode(t, "b", x.addr)
+	b = startNodeWith(t, "b", openGossip, x.addr)
 	settle("ours comes back", 3, []*testNode{a, b}, []*ckitNode{x})
 	b.kill()
 	settle("one of ours dies", 2, []*testNode{a}, []*ckitNode{x})

@@ -54,9 +54,9 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // newTestPair returns the client of node-0, whose requests all go to the server of node-1.
 func newTestPair() (*peerClient, *peerServer) {
 	state, live := newTestState("node-1")
-	server := newPeerServer(newPeerClient(state.cfg, state, live, newKeyring(credentials.List{credentials.Secret(state.cfg.Secret)})), state.counters)
+	server := newPeerServer(newPeerClient(state.cfg, state, live, newKeyring(credentials.List{credentials.None}, false)), state.counters)
 	state, live = newTestState("node-0")
-	client := newPeerClient(state.cfg, state, live, newKeyring(credentials.List{credentials.Secret(state.cfg.Secret)}))
+	client := newPeerClient(state.cfg, state, live, newKeyring(credentials.List{credentials.None}, false))
 	client.http.Transport = handlerTransport{server.newHandler(http.NotFoundHandler())}
 	return client, server
 }

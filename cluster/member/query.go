@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -16,15 +15,15 @@ import (
 // the membership protocol.
 //
 //	POST /api/v1/divvy/ask/<kind>/<sender>      body: the query
-//	200, gzip                                   body: the response
+//	200                                         body: the response, in gzip format
 //
-// Queries are signed and authenticated like messages. Unlike messages, they are also served by a
+// Queries are encrypted and authenticated like messages. Unlike messages, they are also served by a
 // node that is leaving, or that was paused and has not resumed yet, because a response describes
 // only that node. A node responds with 421 to a query for another name, which may have had its
 // address before.
 const (
 	recipientHeader = "Divvy-Asked" // the name of the recipient, escaped as in a path
-	queryPath       = "/api/v1/divvy/ask/"
+	queryRoute      = "ask/"
 
 	// These limits bound the memory and time that peers can occupy. The handover of backlogs and aggregation
 	// size their requests by maxQueryBytes, so it must not shrink.
@@ -79,14 +78,11 @@ func (n *Node) Ask(ctx context.Context, node, kind string, query []byte) ([]byte
 
 // serveQuery passes a query to its handler.
 func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
-	query, ok := s.readBody(w, r, maxQueryBytes)
+	query, ok := s.admitRequest(w, r, maxQueryBytes)
 	if !ok {
 		return
 	}
-	sig, ok := s.admitQuery(w, r, query)
-	if !ok {
-		return
-	}
+	s.state.recordRequest()
 
 	recipient := r.Header.Get(recipientHeader)
 	if recipient != "" && recipient != url.PathEscape(s.cfg.Name) {
@@ -94,10 +90,10 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	kind, from, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, queryPath), "/")
+	kind, from := parseQueryPath(r.URL.Path)
 	f := s.queries.lookUp(kind)
 	if f == nil {
-		http.Error(w, fmt.Sprintf("this version does not support queries of kind %.100q", kind), http.StatusNotFound)
+		query.respond(w, http.StatusNotFound, fmt.Appendf(nil, "this version does not support queries of kind %.100q", kind))
 		return
 	}
 
@@ -110,33 +106,19 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 
 	ctx, cancel := context.WithTimeout(r.Context(), queryTimeout)
 	defer cancel()
-	response, err := f(ctx, from, query)
+	response, err := f(ctx, from, query.body)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
+		query.respond(w, http.StatusUnprocessableEntity, []byte(err.Error()))
 		return
 	}
-
-	body := deflate(response)
-	w.Header().Set("Content-Encoding", "gzip")
-	sig.signResponse(w, r, s.cfg.Cluster, sig.nonce, body)
-	_, _ = w.Write(body) // fails only if the client has gone
+	query.respond(w, http.StatusOK, deflate(response))
 }
 
-// admitQuery is like admitRequest, but also admits requests while this node is stalled or has left.
-func (s *peerServer) admitQuery(w http.ResponseWriter, r *http.Request, query []byte) (sig signature, ok bool) {
-	if cluster := r.Header.Get(clusterHeader); cluster != s.cfg.Cluster {
-		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
-		return signature{}, false
-	}
-
-	sig, err := s.keys.verifyRequest(r, s.cfg.Cluster, query)
-	if err != nil {
-		s.rejectRequest(w, r, http.StatusUnauthorized, err)
-		return signature{}, false
-	}
-
-	s.state.recordRequest()
-	return sig, true
+// parseQueryPath returns the kind and the sender of a query.
+func parseQueryPath(path string) (kind, from string) {
+	_, rest, _ := strings.Cut(path, "/"+queryRoute)
+	kind, from, _ = strings.Cut(rest, "/")
+	return kind, from
 }
 
 // sendQuery implements [Node.Ask].
@@ -146,51 +128,23 @@ func (c *peerClient) sendQuery(ctx context.Context, node, kind string, query []b
 		return nil, fmt.Errorf("ask %s: it is not a living node of this cluster", node)
 	}
 
-	path := queryPath + url.PathEscape(kind) + "/" + url.PathEscape(c.cfg.Name)
-	req, sig, err := c.newRequest(ctx, c.keys.primary(), addr+path, query)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set(recipientHeader, url.PathEscape(node))
-	// This disables transparent decompression: the signature covers the compressed body.
-	req.Header.Set("Accept-Encoding", "gzip")
-
-	resp, err := c.http.Do(req)
+	x, err := c.start(ctx, peerCall{
+		secret:    c.keys.primary(),
+		addr:      addr,
+		recipient: node,
+		route:     queryRoute + url.PathEscape(kind) + "/" + url.PathEscape(c.cfg.Name),
+		body:      query,
+	})
 	if err != nil {
 		return nil, withoutURL(err)
 	}
-	defer resp.Body.Close()
 
-	b, err := readAtMost(resp.Body, maxResponseBytes)
+	response, err := x.readContent(maxResponseBytes)
+	if rejection, ok := errors.AsType[rejectionError](err); ok && rejection.status == http.StatusNotFound {
+		return nil, unknownKindError{rejection}
+	}
 	if err != nil {
 		return nil, err
 	}
-
-	if resp.StatusCode == http.StatusNotFound {
-		return nil, unknownKindError{rejectionError{resp.Status, firstLine(b)}}
-	}
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("peer returned %s: %s", resp.Status, firstLine(b))
-	}
-	if err := sig.verifyResponse(resp, c.cfg.Cluster, sig.nonce, b); err != nil {
-		return nil, err
-	}
-	return inflate(b, maxResponseBytes)
-}
-
-// withoutURL unwraps a url.Error. The address is shown beside the error anyway.
-func withoutURL(err error) error {
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		return u.Err
-	}
-	return err
-}
-
-// readAtMost reads all of r, or fails if that is more than limit bytes.
-func readAtMost(r io.Reader, limit int64) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("response is longer than %d bytes", limit)
-	}
-	return b, err
+	return inflate(response, maxResponseBytes)
 }

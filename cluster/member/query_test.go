@@ -98,21 +98,17 @@ func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	n.Answer("echo", func(context.Context, string, []byte) ([]byte, error) { return nil, nil })
 	f := func(asked string, want int) {
 		t.Helper()
-		req, _, err := n.client.newRequest(t.Context(), n.client.keys.primary(), n.addr+queryPath+"echo/c", nil)
+		x, err := n.client.start(t.Context(), peerCall{addr: n.addr, recipient: asked, route: queryRoute + "echo/c"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set(recipientHeader, asked)
-		resp, err := n.client.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		resp := x.response
 		resp.Body.Close()
 		if resp.StatusCode != want {
 			t.Errorf("asked as %q: %s; want %d", asked, resp.Status, want)
 		}
 	}
-	f("a%20b", http.StatusOK)
+	f("a b", http.StatusOK)
 	f("", http.StatusOK)
 	f("b", http.StatusMisdirectedRequest)
 }
@@ -128,15 +124,12 @@ func TestUnauthenticatedQueriesAreRejected(t *testing.T) {
 	})
 	f := func(cluster, secret string, want int) {
 		t.Helper()
-		client := newPeerClient(&Config{Cluster: cluster}, nil, nil, newKeyring(credentials.List{credentials.Secret(secret)}))
-		req, _, err := client.newRequest(t.Context(), client.keys.primary(), n.addr+queryPath+"echo/b", nil)
+		client := &peerClient{cfg: &Config{Cluster: cluster}, http: n.client.http}
+		x, err := client.start(t.Context(), peerCall{secret: credentials.Secret(secret), addr: n.addr, route: queryRoute + "echo/b"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := n.client.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		resp := x.response
 		resp.Body.Close()
 		if resp.StatusCode != want {
 			t.Errorf("cluster %q, secret %q: %s; want %d", cluster, secret, resp.Status, want)
@@ -173,7 +166,7 @@ func FuzzInflate(f *testing.F) {
 	})
 }
 
-// The balancer queries the load of each node once a minute. The cost includes the signatures.
+// The balancer queries the load of each node once a minute. The cost includes the encryption.
 func TestLoadQueryCostsLessThanAKilobyte(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var sent atomic.Int64

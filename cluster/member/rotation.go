@@ -78,7 +78,7 @@ func (r *rotator) trySwitch(ctx context.Context) error {
 		return r.checkSplit(ctx)
 	}
 
-	r.lagging = r.findRejecting(ctx, newSigner(next))
+	r.lagging = r.findRejecting(ctx, next)
 	r.rotation.TrySwitch(r.lagging == nil, time.Now())
 	r.install()
 
@@ -105,8 +105,8 @@ func (r *rotator) checkSplit(ctx context.Context) error {
 		"give all nodes the same --cluster.secret-file, or stop that node", r.lagging.Name)
 }
 
-// findRejecting returns a live peer that does not accept a request from s, or nil.
-func (r *rotator) findRejecting(ctx context.Context, s signer) *roster.Entry {
+// findRejecting returns a live peer that does not accept a request with s, or nil.
+func (r *rotator) findRejecting(ctx context.Context, s credentials.Secret) *roster.Entry {
 	for _, peer := range r.client.state.listLiving() {
 		if r.probe(ctx, s, peer) != nil {
 			return &peer
@@ -115,8 +115,8 @@ func (r *rotator) findRejecting(ctx context.Context, s signer) *roster.Entry {
 	return nil
 }
 
-func (r *rotator) probe(ctx context.Context, s signer, peer roster.Entry) error {
+func (r *rotator) probe(ctx context.Context, s credentials.Secret, peer roster.Entry) error {
 	request := roster.Message{Kind: roster.Ask, Suspect: peer.Name, SuspectInstance: peer.Instance}
-	_, err := r.client.roundTripAs(ctx, s, peer.Addr, request)
+	_, err := r.client.roundTripAs(ctx, peerCall{secret: s, addr: peer.Addr}, request)
 	return err
 }

@@ -18,7 +18,7 @@ func TestASecretThatCannotBeAppliedIsAProblem(t *testing.T) {
 		old := credentials.List{"first-secret-of-this-cluster"}
 		next := credentials.List{"second-secret-of-this-cluster"}
 		client, server := newTestPair()
-		client.keys = newKeyring(old)
+		client.keys = newKeyring(old, false)
 		server.keys.install(old)
 		if err := client.syncEntries(t.Context(), server.cfg.Advertise.String()); err != nil {
 			t.Fatal(err)

@@ -1,22 +1,17 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"sync"
-	"time"
 
-	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/cluster/member/roster"
 )
 
-// Routes between divvy nodes. The gossip has its own.
+// Routes between divvy nodes, below plainBase or sealedBase. The gossip has its own.
 const (
-	messagePath  = "/api/v1/divvy/letter"
-	lifelinePath = "/api/v1/divvy/lifeline"
+	messageRoute  = "letter"
+	lifelineRoute = "lifeline"
 
 	// maxMessageBytes must hold the entries of all nodes, or a payload that ends with a state of
 	// handover.MaxState.
@@ -66,30 +61,12 @@ func newPeerServer(client *peerClient, c *counters) *peerServer {
 func (s *peerServer) newHandler(gossipRoutes http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", gossipRoutes)
-	mux.HandleFunc("POST "+messagePath, s.serveMessage)
-	mux.HandleFunc("POST "+lifelinePath, s.serveLifeline)
-	mux.HandleFunc("POST "+queryPath, s.serveQuery)
-	return s.requireClientCert(mux)
-}
-
-// requireClientCert rejects the connections whose certificate is invalid.
-func (s *peerServer) requireClientCert(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := s.verifyPeer(r); !listener.AdmitClient(w, r, listener.Peer, err == nil) {
-			s.rejections.record(r.RemoteAddr, err, time.Now())
-			s.rejectRequest(w, r, http.StatusForbidden, err)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// verifyPeer checks the certificate of a connection against the current time and authorities.
-func (s *peerServer) verifyPeer(r *http.Request) error {
-	if s.cfg.CurrentCAs != nil {
-		return verifyClientCert(r, s.cfg.CurrentCAs())
+	for _, base := range []string{plainBase, sealedBase} {
+		mux.HandleFunc("POST "+base+messageRoute, s.serveMessage)
+		mux.HandleFunc("POST "+base+lifelineRoute, s.serveLifeline)
+		mux.HandleFunc("POST "+base+queryRoute, s.serveQuery)
 	}
-	return verifyClientCert(r, s.cfg.PeerCAs)
+	return s.requireClientCert(mux)
 }
 
 // rejectRequest writes an error response, and counts and logs it.
@@ -98,50 +75,6 @@ func (s *peerServer) rejectRequest(w http.ResponseWriter, r *http.Request, statu
 	s.cfg.Log.Debug("request to a cluster route rejected", "from", r.RemoteAddr, "path", r.URL.Path, "err", reason)
 	http.Error(w, reason.Error(), status)
 }
-
-// admitRequest authenticates a request and returns its signature, or writes an error
-// response. A stalled node admits no request. A node that has left admits only messages, which
-// serveMessage restricts further.
-func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (sig signature, ok bool) {
-	if cluster := r.Header.Get(clusterHeader); cluster != s.cfg.Cluster {
-		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
-		return signature{}, false
-	}
-
-	sig, err := s.keys.verifyRequest(r, s.cfg.Cluster, body)
-	switch {
-	case err != nil:
-		s.rejections.record(r.RemoteAddr, err, time.Now())
-		s.rejectRequest(w, r, http.StatusUnauthorized, err)
-	case s.liveness.isStalled():
-		s.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)
-	case s.liveness.hasEnded() && r.URL.Path != messagePath:
-		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
-	default:
-		s.state.recordRequest()
-		return sig, true
-	}
-	return signature{}, false
-}
-
-// readBody reads the body of a request. It writes an error response if the body exceeds limit bytes
-// or arrives too slowly.
-func (s *peerServer) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(messageTimeout))
-
-	// A reused buffer leaves less garbage than a growing one, and trusts no announced length.
-	buf := bodyBuffers.Get().(*bytes.Buffer)
-	defer bodyBuffers.Put(buf)
-	buf.Reset()
-
-	if _, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, limit)); err != nil {
-		s.rejectRequest(w, r, http.StatusRequestEntityTooLarge, err)
-		return nil, false
-	}
-	return bytes.Clone(buf.Bytes()), true
-}
-
-var bodyBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // serveMessage serves the message route. A node that has left the cluster and is finishing its work
 // accepts only probes and component messages.
@@ -154,16 +87,16 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	b, ok := s.readBody(w, r, maxMessageBytes)
+	request, ok := s.admitRequest(w, r, maxMessageBytes)
 	if !ok {
 		return
 	}
-	sig, ok := s.admitRequest(w, r, b)
-	if !ok {
+	if s.liveness.isStalled() {
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)
 		return
 	}
 
-	msg, err := roster.DecodeMessage(b)
+	msg, err := roster.DecodeMessage(request.body)
 	if err != nil {
 		s.rejectRequest(w, r, http.StatusBadRequest, err)
 		return
@@ -173,9 +106,8 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	reply := roster.EncodeMessage(s.handleMessage(r.Context(), msg))
-	sig.signResponse(w, r, s.cfg.Cluster, sig.nonce, reply)
-	w.Write(reply)
+	s.state.recordRequest()
+	request.respond(w, http.StatusOK, roster.EncodeMessage(s.handleMessage(r.Context(), msg)))
 }
 
 // handleMessage processes a message and returns the response.

@@ -70,11 +70,12 @@ const (
 	Places                            // it supports owner.Locator.Place; only peers of 0.6.0 read this
 	ZoneLocality                      // it runs with owner.LocalityZone
 	HostLocality                      // it runs with owner.LocalityHost
+	Encrypts                          // it encrypts its requests with the secret, which 0.6.0 cannot
 )
 
 // NewFeatures returns the features of this build with a locality.
 func NewFeatures(l owner.Locality) Features {
-	return FetchKeys | Places | [...]Features{owner.LocalityZone: ZoneLocality, owner.LocalityHost: HostLocality}[l]
+	return FetchKeys | Places | Encrypts | [...]Features{owner.LocalityZone: ZoneLocality, owner.LocalityHost: HostLocality}[l]
 }
 
 func (f Features) locality() owner.Locality {
