@@ -33,3 +33,12 @@ func TestNodesAdvertiseTheAddressOfTheirRoute(t *testing.T) {
 		return slices.Contains(codes, condition.AddressUnreachable)
 	})
 }
+
+func TestNodeWithoutASecretDoesNotListenBeyondLoopback(t *testing.T) {
+	t.Parallel()
+	c := newClusterIn(t, newNetwork(t, 1), 1)
+	d := c.node("a")
+	d.removeSecret()
+	d.launch()
+	c.waitUntil(30*time.Second, "the error names the remedy", func() bool { return len(d.grepLog("set --cluster.secret-file")) > 0 })
+}

@@ -27,10 +27,13 @@ func TestAlloyAndDivvyShareSlots(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		d := c.node(name)
 		d.program = *alloy
+		d.removeSecret()
 		d.args = append(d.args, "--disable-reporting")
 		d.start()
 	}
 	c.checkTargetsShared("a", "b")
+	c.node("c").setSecret(openGossip)
+	c.node("d").setSecret(openGossip)
 	c.start("a", "b", "c", "d")
 	c.checkTargetsShared("a", "b", "c", "d")
 	c.node("a").signal(syscall.SIGTERM)

@@ -3,8 +3,6 @@ package e2e
 import (
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,6 +12,8 @@ import (
 func TestBacklogOfNonMemberIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
+	c.node("a").removeSecret()
+	c.node("b").removeSecret()
 	c.startIdleNodes("a", "b")
 	a := c.node("a")
 	const notMember = "is not a member of this cluster"
@@ -37,13 +37,6 @@ func TestBacklogOfNonMemberIsRejected(t *testing.T) {
 func TestBacklogWithoutClusterSecretIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte("the secret of this test's cluster"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"a", "b"} {
-		c.node(name).args = append(c.node(name).args, "--cluster.secret-file="+secret)
-	}
 	c.startIdleNodes("a", "b")
 	if code, text := c.node("a").postBacklog("b"); code != http.StatusUnauthorized {
 		t.Errorf("the response is %d %q; want 401", code, text)

@@ -176,7 +176,9 @@ func TestChartOfAlloyRunsACluster(t *testing.T) {
 	config := fx.formatFleetConfig("  clustering {\n    enabled = true\n  }\n", fx.formatEndpoint(29009, ""))
 	for i, p := range all {
 		p.writeConfigMap(config)
-		p.launchPod(net, i, "--cluster.enabled=true", "--cluster.join-addresses=alloy-cluster", "--cluster.name=shop")
+		check(t, os.WriteFile(filepath.Join(p.mounts["/etc/alloy"], "secret"), []byte(firstSecret), 0o644))
+		p.launchPod(net, i, "--cluster.enabled=true", "--cluster.join-addresses=alloy-cluster", "--cluster.name=shop",
+			"--cluster.secret-file=/etc/alloy/secret")
 	}
 	for _, p := range all {
 		p.awaitReady()

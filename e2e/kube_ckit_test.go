@@ -19,6 +19,9 @@ import (
 func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	t.Parallel()
 	s := newPodLogSetup(t, 40, "a", "b")
+	s.node("a").setSecret(openGossip)
+	s.node("b").setSecret(openGossip)
+	s.node("a").start()
 	s.start("a", "b")
 	foreign := startCkit(t, s.host+":22400", "z", s.addrs...)
 	s.waitUntil(30*time.Second, "all nodes take part", func() bool {

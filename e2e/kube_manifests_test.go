@@ -7,12 +7,14 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
@@ -20,14 +22,14 @@ import (
 )
 
 // readManifestFlags returns the StatefulSet's flags for a node whose peers are at addrs. It omits
-// the command, listen address, storage path and configuration directory.
+// the command, listen address, storage path, secret and configuration directory.
 func readManifestFlags(t *testing.T, self string, addrs []string) (out []string) {
 	t.Helper()
 	set, _ := readStatefulSet(t)
 	for _, arg := range set.Spec.Template.Spec.Containers[0].Args {
 		name, _, _ := strings.Cut(arg, "=")
 		switch name {
-		case "run", "--server.http.listen-addr", "--storage.path", "/etc/divvy":
+		case "run", "--server.http.listen-addr", "--storage.path", "--cluster.secret-file", "/etc/divvy":
 		case "--cluster.join-addresses":
 			out = append(out, name+"="+strings.Join(addrs, ","))
 		default:
@@ -78,8 +80,9 @@ func TestManifestsFitTogether(t *testing.T) {
 	if size, err := strconv.Atoi(value("--cluster.wait-for-size")); err != nil || size != replicas/2+1 {
 		t.Errorf("%d replicas wait for %d; want more than half: %v", replicas, size, err)
 	}
-	if strings.Contains(strings.Join(spec.Containers[0].Args, " "), "--cluster.secret-file") {
-		t.Error("a secret splits the cluster during an upgrade from the released manifests")
+	hasSecret := func(m core.VolumeMount) bool { return m.MountPath+"/secret" == value("--cluster.secret-file") }
+	if !slices.ContainsFunc(spec.Containers[0].VolumeMounts, hasSecret) {
+		t.Error("no volume has the cluster's secret")
 	}
 	if budget.Spec.MaxUnavailable.IntValue() != 1 {
 		t.Errorf("the budget allows %s evictions at a time", budget.Spec.MaxUnavailable)
@@ -154,6 +157,7 @@ func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
 		d := k.node(name)
 		d.configure(string(config))
 		d.args = append(readManifestFlags(t, k.addrs[i], k.addrs), "--cluster.node-name="+name)
+		d.setSecret(firstSecret)
 		d.wrap = wrapInPod(api.Mount("divvy", "divvy"))
 		d.env = []string{"KUBERNETES_SERVICE_HOST=" + at.Hostname(), "KUBERNETES_SERVICE_PORT=" + at.Port(), "REMOTE_WRITE_URL=" + k.writeURLs[name]}
 	}

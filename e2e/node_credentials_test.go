@@ -8,10 +8,12 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/testkit/testcert"
 	"github.com/divvy-collector/divvy/testkit/testenv"
@@ -20,6 +22,9 @@ import (
 const (
 	firstSecret  = "first-secret-of-this-cluster"
 	secondSecret = "second-secret-of-this-cluster"
+
+	// openGossip is the content of the file while nodes of Alloy are members.
+	openGossip = "none\naccept: " + firstSecret
 )
 
 // replaceFile replaces a file beside the configuration at once, as Kubernetes does.
@@ -36,6 +41,11 @@ func (d *divvy) setSecret(content string) {
 	if flag := "--cluster.secret-file=" + d.path("secret"); !slices.Contains(d.args, flag) {
 		d.args = append(d.args, flag)
 	}
+}
+
+// removeSecret removes the flag of setSecret.
+func (d *divvy) removeSecret() {
+	d.args = slices.DeleteFunc(d.args, func(arg string) bool { return strings.HasPrefix(arg, "--cluster.secret-file=") })
 }
 
 // enableTLS adds the flags for the files of setCertificates, and returns the block that the configuration needs.
@@ -82,7 +92,6 @@ func TestNewCredentialsCostNoSlot(t *testing.T) {
 		d := c.node(name)
 		config, _ := os.ReadFile(d.path("config.alloy")) // node has just written it
 		d.configure(string(config) + d.enableTLS())
-		d.setSecret(firstSecret)
 		d.setCertificates(short, oldCA)
 	}
 	c.node("a").start()
@@ -114,25 +123,68 @@ func TestNewCredentialsCostNoSlot(t *testing.T) {
 	}
 }
 
-// These are the three rolling restarts of the manual.
-func TestAddingASecretCostsNoSlot(t *testing.T) {
-	testenv.RequireLong(t)
-	names := []string{"a", "b", "c"}
-	c, from := startCluster(t, names...)
-
-	for _, content := range []string{"none\naccept: " + firstSecret, firstSecret + "\naccept: none", firstSecret} {
-		for _, name := range names {
-			c.node(name).setSecret(content)
-		}
-		for _, name := range names {
-			c.node(name).stop()
-			c.node(name).start()
-		}
+// restartWithSecret gives all nodes this file, and then restarts one after the other with a program.
+func (c *cluster) restartWithSecret(content, program string, names []string) {
+	c.t.Helper()
+	for _, name := range names {
+		c.node(name).setSecret(content)
 	}
+	for _, name := range names {
+		c.node(name).stop()
+		c.node(name).program = program
+		c.node(name).start()
+	}
+}
 
+// checkClosed checks that the cluster has missed no slot, and rejects a request without the secret.
+func (c *cluster) checkClosed(from time.Time) {
+	c.t.Helper()
 	c.wait(2 * slotInterval)
 	c.checkExactlyOnce(from)
 	if code, text := c.node("a").postBacklog("b"); code != http.StatusUnauthorized {
-		t.Errorf("an unsigned request gets %d: %s", code, text)
+		c.t.Errorf("a request without the secret gets %d: %s", code, text)
 	}
+}
+
+// These are the three rolling restarts of the manual for a cluster of 0.6.0 without a secret.
+func TestUpgradeOfAnOpenClusterCostsNoSlot(t *testing.T) {
+	testenv.RequireLong(t)
+	old := buildRelease(t, release060)
+	names := []string{"a", "b", "c"}
+	c := newCluster(t, len(names))
+	for _, name := range names {
+		c.node(name).removeSecret()
+		c.node(name).program = old
+	}
+	c.node("a").start()
+	from := c.startAndWarmUp(names...)
+
+	c.restartWithSecret(openGossip, old, names)
+	c.restartWithSecret(firstSecret+"\naccept: none", old, names)
+	c.restartWithSecret(firstSecret, "", names)
+	c.checkClosed(from)
+}
+
+// These are the two rolling restarts of the manual after the last node of Alloy has left.
+func TestClosingTheGossipCostsNoSlot(t *testing.T) {
+	testenv.RequireLong(t)
+	names := []string{"a", "b", "c"}
+	c := newCluster(t, len(names))
+	for _, name := range names {
+		c.node(name).setSecret(openGossip)
+	}
+	c.node("a").start()
+	from := c.startAndWarmUp(names...)
+	checkNote := func(want bool) {
+		t.Helper()
+		if codes, _ := c.node("a").listProblemCodes(); slices.Contains(codes, condition.PeerRoutesOpen) != want {
+			t.Errorf("the problems are %v", codes)
+		}
+	}
+	checkNote(true)
+
+	c.restartWithSecret(firstSecret+"\naccept: none", "", names)
+	c.restartWithSecret(firstSecret, "", names)
+	c.checkClosed(from)
+	checkNote(false)
 }

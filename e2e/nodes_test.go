@@ -90,6 +90,7 @@ func (c *cluster) node(name string) *divvy {
 		"--cluster.enabled", "--cluster.node-name=" + name, "--cluster.advertise-address=" + d.addr,
 		"--cluster.join-addresses=" + strings.Join(c.addrs, ","),
 	}
+	d.setSecret(firstSecret)
 	d.currentArgs = []string{"--cluster.balance=advise"} // these tests account for every move
 	d.env = []string{"NODE=" + name}
 	if c.net != nil {

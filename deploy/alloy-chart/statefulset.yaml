@@ -24,7 +24,10 @@ controller:
 
   # The claim replaces the hostPath.
   volumes:
-    extra: []
+    extra:
+      - name: cluster-secret
+        secret:
+          secretName: divvy-cluster
   volumeClaimTemplates:
     - metadata:
         name: storage

@@ -1,7 +1,10 @@
 # Values that run divvy in Grafana's chart for Alloy, as a DaemonSet. See docs/migrate.md.
 #
+#   kubectl create secret generic divvy-cluster --from-literal=secret="$(head -c 32 /dev/urandom | base64)"
 #   helm upgrade --install alloy grafana/alloy \
 #     -f deploy/alloy-chart/values.yaml -f your-values.yaml --set image.tag=VERSION
+#
+# If Alloy runs as a cluster, the secret needs another content during the switch.
 #
 # Helm does not merge lists. If your values set alloy.extraArgs, alloy.mounts.extra or
 # controller.volumes.extra, copy the entries of this file into them.
@@ -16,6 +19,8 @@ alloy:
     extra:
       - name: storage
         mountPath: /var/lib/alloy
+      - name: cluster-secret
+        mountPath: /etc/divvy-secrets/cluster
 
   # Only root can write to a new hostPath, and read /var/log/pods.
   securityContext:
@@ -29,6 +34,7 @@ alloy:
 
   extraArgs:
     - --feature.component-shutdown-deadline=40s
+    - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
 
   # divvy derives its memory budget from the limit.
   resources:
@@ -52,3 +58,6 @@ controller:
         hostPath:
           path: /var/lib/divvy-alloy-chart
           type: DirectoryOrCreate
+      - name: cluster-secret
+        secret:
+          secretName: divvy-cluster

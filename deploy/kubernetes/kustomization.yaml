@@ -1,13 +1,13 @@
 # kubectl apply -k deploy/kubernetes
 #
-# Any pod can join this cluster. For a new installation, apply ../kubernetes-secret instead,
-# which builds on these files; see "Plain manifests" in docs/kubernetes.md.
+# See "Plain manifests" in docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: divvy
 resources:
   - namespace.yaml
   - rbac.yaml
+  - secret.yaml
   - statefulset.yaml
 # The name of the ConfigMap ends in a hash of the file, so applying a new
 # configuration causes a rolling update. No scrape is missed.

@@ -84,6 +84,7 @@ spec:
             - --cluster.enabled
             - --cluster.join-addresses=divvy
             - --cluster.advertise-address=$(POD_IP)
+            - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
             # A smaller group, as after a network split, scrapes only after the timeout. Keep the size
             # above half of the replicas, and below all of them, so that a rollout does not pause.
             - --cluster.wait-for-size=2
@@ -131,10 +132,24 @@ spec:
               mountPath: /etc/divvy
             - name: data
               mountPath: /var/lib/divvy
+            - name: cluster-secret
+              mountPath: /etc/divvy-secrets/cluster
       volumes:
         - name: config
           configMap:
             name: divvy
+        - name: cluster-secret
+          # The second source replaces the file of the first if it has the key "secret".
+          projected:
+            sources:
+              - secret:
+                  name: "divvy-cluster-token"
+                  items:
+                    - key: token
+                      path: secret
+              - secret:
+                  name: "divvy-cluster"
+                  optional: true
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,12 +1,10 @@
-# make manifests generates config.alloy, rbac.yaml and statefulset.yaml from the chart
+# make manifests generates config.alloy, rbac.yaml, secret.yaml and statefulset.yaml from the chart
 # with these values.
 image: {repository: divvy, tag: latest, pullPolicy: ""}
 controller: {type: statefulset}
 storage: {size: 10Gi}
 resources:
   limits: {memory: 1Gi}
-# A secret would split a running cluster of the released manifests; ../kubernetes-secret adds it.
-cluster: {useSecret: false}
 otlp: {enabled: false}
 metrics:
   url: http://prometheus.monitoring.svc:9090/api/v1/write

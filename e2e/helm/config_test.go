@@ -85,7 +85,7 @@ func TestPodsNeedASecretByDefault(t *testing.T) {
 		}
 	}
 	f(true)
-	f(false, "--set=cluster.useSecret=false")
+	f(false, "--set=cluster.useSecret=false,tls.enabled=true,tls.existingSecret=certificate")
 }
 
 func TestChangedURLDoesNotRestartPods(t *testing.T) {
@@ -135,6 +135,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		}
 	}
 	f("metrics.kubelet.enable=false", "enable")
+	f("cluster.useSecret=false", "set cluster.useSecret=true or tls.enabled=true")
 	f("controller.type=job", "statefulset")
 	f("metrics.url=prometheus:9090", "https?://")
 	f("namespaces={../etc}", "namespaces")

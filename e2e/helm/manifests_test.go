@@ -50,6 +50,7 @@ func TestManifestsAreGeneratedFromTheChart(t *testing.T) {
 	files := map[string]string{
 		"config.alloy":     "// Generated from deploy/helm/divvy by make manifests. Edit your own copy.\n\n" + strings.TrimSpace(config) + "\n",
 		"rbac.yaml":        formatManifests("rbac"),
+		"secret.yaml":      formatManifests("secret"),
 		"statefulset.yaml": formatManifests("services", "disruptionbudget", "workload"),
 	}
 	for name, want := range files {

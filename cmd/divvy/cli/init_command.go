@@ -9,13 +9,23 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// clusterSteps is a format for the paths of the configuration and the secret, and then for both as arguments.
+const clusterSteps = `
+For a cluster, copy %s and %s to each machine. Keep the secret out of version control.
+Replace HOST1,HOST2 by some of the machines, and run this on each:
+
+  divvy run --cluster.enabled --cluster.secret-file=%s \
+    --server.http.listen-addr=0.0.0.0:12345 --cluster.join-addresses=HOST1,HOST2 %s
+`
+
 // newInitCommand returns divvy init.
 func newInitCommand(con console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "init KIND [DIRECTORY]",
 		Short: "Write a first configuration with a test",
 		Long: "Write KIND.alloy, a commented configuration, and its test KIND.test.yaml into DIRECTORY; the default\n" +
-			"is the current one. If either file exists, nothing is written. KIND is one of:\n\n" +
+			"is the current one. If either file exists, nothing is written. Also write cluster.secret, which the\n" +
+			"nodes of a cluster share, unless it exists. KIND is one of:\n\n" +
 			"  host        metrics and log files of this machine\n" +
 			"  docker      metrics and logs of containers\n" +
 			"  kubernetes  metrics and logs of pods\n" +
@@ -37,11 +47,17 @@ func newInitCommand(con console) *cobra.Command {
 				return err
 			}
 
+			secret, err := writeSecret(dir)
+			if err != nil {
+				return err
+			}
+
 			fmt.Fprintf(con.out, "Wrote %s and %s.\nSet the addresses of your receivers in the first file, then:\n\n",
 				config, test)
 			for _, command := range []string{"validate", "test", "run"} {
 				fmt.Fprintf(con.out, "  divvy %s %s\n", command, quotePath(config))
 			}
+			fmt.Fprintf(con.out, clusterSteps, config, secret, quotePath(secret), quotePath(config))
 			return nil
 		},
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/divvy-collector/divvy/cluster/credentials"
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
 )
 
@@ -61,6 +62,32 @@ func TestInitWritesWorkingConfigurations(t *testing.T) {
 			writeWorkingFiles(t, map[string]string{"live.alloy": before + "livedebugging" + after})
 			executeExpecting(t, 0, "validate", "live.alloy")
 		})
+	}
+}
+
+func TestInitWritesASecretOnce(t *testing.T) {
+	readSecret := func(kind, dir string) string {
+		t.Helper()
+		path := filepath.Join(dir, "cluster.secret")
+		if out := executeExpecting(t, 0, "init", kind, dir); !strings.Contains(out, "--cluster.secret-file="+quotePath(path)) {
+			t.Errorf("no command has the secret:\n%s", out)
+		}
+
+		info, err := os.Stat(path)
+		if err != nil || info.Mode().Perm() != 0o600 {
+			t.Fatalf("got %v, %v; want a private file", info, err)
+		}
+		text, _ := os.ReadFile(path)
+		if _, err := credentials.Parse(text); err != nil {
+			t.Error(err)
+		}
+		return string(text)
+	}
+
+	dir := t.TempDir()
+	first := readSecret("host", dir)
+	if readSecret("otlp", dir) != first || readSecret("host", t.TempDir()) == first {
+		t.Error("want one secret for each directory")
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"crypto/rand"
 	"embed"
 	"errors"
 	"fmt"
@@ -19,6 +20,17 @@ var files embed.FS
 // listStarters returns the names of the configurations.
 func listStarters() []string { return []string{"host", "docker", "kubernetes", "otlp"} }
 
+// writeSecret creates a secret for a cluster in dir, and returns its path. It keeps an existing one, which
+// running nodes may have.
+func writeSecret(dir string) (path string, err error) {
+	path = filepath.Join(dir, "cluster.secret")
+	err = createFile(path, []byte(rand.Text()+"\n"), 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return path, nil
+	}
+	return path, err
+}
+
 // writeStarter creates a configuration and its test in dir, and returns their paths. It writes both files
 // or neither, and replaces none.
 func writeStarter(kind, dir string) (config, test string, err error) {
@@ -30,28 +42,34 @@ func writeStarter(kind, dir string) (config, test string, err error) {
 	}
 
 	config = filepath.Join(dir, kind+".alloy")
-	if err := createFile(config); err != nil {
+	if err := copyEmbedded(config); err != nil {
 		return "", "", err
 	}
 
 	test = filepath.Join(dir, kind+".test.yaml")
-	if err := createFile(test); err != nil {
+	if err := copyEmbedded(test); err != nil {
 		return "", "", errors.Join(err, os.Remove(config))
 	}
 	return config, test, nil
 }
 
-// createFile writes the embedded file with the same name to path, which must not exist.
-func createFile(path string) error {
+// copyEmbedded writes the embedded file with the same name to path, which must not exist.
+func copyEmbedded(path string) error {
 	content, err := files.ReadFile(filepath.Base(path))
 	if err != nil {
 		return err
 	}
 
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	err = createFile(path, content, 0o666)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s exists, so nothing was written; move it, or name another directory", path)
 	}
+	return err
+}
+
+// createFile writes a file that must not exist.
+func createFile(path string, content []byte, mode fs.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}

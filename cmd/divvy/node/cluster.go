@@ -120,7 +120,8 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 			"while the receiver is reachable; for a crashed peer, no longer than its backlog was old")
 
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
-		"`file` with a secret that all nodes share; nodes without it are rejected, and so is other software")
+		"`file` with a secret that all nodes share; required unless they use TLS or listen on loopback; "+
+			"by default $"+secretVariable)
 	c.TLS.registerFlags(fs)
 
 	fs.DurationVar(&c.balanceInterval, "cluster.balance-interval", c.balanceInterval,
@@ -141,6 +142,7 @@ func (c *ClusterTLS) registerFlags(fs *pflag.FlagSet) {
 func (c *ClusterConfig) applyDefaults() {
 	c.Node.Name = cmp.Or(c.Node.Name, HostName())
 	c.Node.Host = cmp.Or(c.Node.Host, os.Getenv("K8S_NODE_NAME"))
+	c.SecretFile = cmp.Or(c.SecretFile, os.Getenv(secretVariable))
 	c.Balance = cmp.Or(c.Balance, balancer.On)
 	c.ShareBacklog = cmp.Or(c.ShareBacklog, "on")
 	c.StandAside = cmp.Or(c.StandAside, standaside.On)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -286,6 +287,27 @@ func TestNodesJoinBehindAuthentication(t *testing.T) {
 	f("secret", "http {\n auth {\n  basic {\n   username = \"a\"\n   password = \"b\"\n  }\n }\n}\n", func(cfg *Config) {
 		cfg.Cluster.SecretFile = secret
 	})
+}
+
+func TestClusterBeyondLoopbackNeedsASecretOrTLS(t *testing.T) {
+	f := func(listen string, cfg ClusterConfig, variable string, want bool) {
+		t.Helper()
+		t.Setenv(secretVariable, variable)
+		cfg.applyDefaults()
+
+		err := cfg.checkClosed(netip.MustParseAddrPort(listen))
+		if (err == nil) != want || (err != nil && !strings.Contains(err.Error(), "--cluster.secret-file")) {
+			t.Errorf("%s: %v", listen, err)
+		}
+	}
+	f("127.0.0.2:80", ClusterConfig{}, "", true)
+	f("[::1]:80", ClusterConfig{}, "", true)
+	f("0.0.0.0:80", ClusterConfig{}, "", false)
+	f("[::]:80", ClusterConfig{}, "", false)
+	f("10.0.0.1:80", ClusterConfig{}, "", false)
+	f("10.0.0.1:80", ClusterConfig{SecretFile: "secret"}, "", true)
+	f("10.0.0.1:80", ClusterConfig{}, "secret", true)
+	f("10.0.0.1:80", ClusterConfig{TLS: ClusterTLS{Enabled: true}}, "", true)
 }
 
 func TestNodeNameValidation(t *testing.T) {

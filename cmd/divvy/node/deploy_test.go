@@ -32,10 +32,23 @@ type alloyChartValues struct {
 			Extra []struct {
 				Name     string
 				HostPath struct{ Path string } `yaml:"hostPath"`
+				Secret   map[string]string
 			}
 		}
 		Claims []struct{ Metadata struct{ Name string } } `yaml:"volumeClaimTemplates"`
 	}
+}
+
+// hasSecret reports whether the cluster's secret is a file of a mounted Secret.
+func (v alloyChartValues) hasSecret() bool {
+	for _, volume := range v.Controller.Volumes.Extra {
+		for _, mount := range v.Alloy.Mounts.Extra {
+			if volume.Secret != nil && mount.Name == volume.Name {
+				return slices.Contains(v.Alloy.ExtraArgs, "--cluster.secret-file="+mount.Path+"/secret")
+			}
+		}
+	}
+	return false
 }
 
 // listPersistentMounts returns the mount paths of the volumes that outlive a pod.
@@ -106,6 +119,10 @@ func TestValuesForAlloysChartKeepTheStorage(t *testing.T) {
 		args := append([]string{"--storage.path=" + values.Alloy.StoragePath}, values.Alloy.ExtraArgs...)
 		grace := time.Duration(values.Controller.GraceSeconds) * time.Second
 		checkContainer(t, args, values.listPersistentMounts(), grace)
+
+		if !values.hasSecret() {
+			t.Errorf("%v: --cluster.secret-file is on no volume of a Secret", files)
+		}
 	}
 	f("values.yaml")
 	f("values.yaml", "statefulset.yaml")

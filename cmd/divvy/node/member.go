@@ -56,9 +56,10 @@ type clusterMember struct {
 
 	listener         *web.Listener
 	certificates     credentials.Certificates
+	certificateName  string                // for which peers expect the certificate
 	certificateError atomic.Pointer[error] // for the status; nil if there is none
 	isUnreachable    atomic.Bool           // it advertises a loopback address to peers on other machines
-	isOpen           bool                  // the node admits peers without credentials
+	isGossipOpen     bool                  // the file with the secrets has the word none
 
 	node      *member.Node // nil without a cluster
 	closeOnce sync.Once
@@ -84,6 +85,9 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 	if err != nil {
 		return fmt.Errorf("open node: %w", err)
 	}
+	if err := m.cfg.checkClosed(listen); err != nil {
+		return err
+	}
 
 	node := m.cfg.Node
 	self := m.cfg.Self
@@ -95,7 +99,7 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 		return err
 	}
 
-	if err := m.configureTrust(&node); err != nil {
+	if err := m.configureTrust(&node, listen.Addr()); err != nil {
 		return err
 	}
 

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net/netip"
 	"os"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 	"github.com/divvy-collector/divvy/cluster/credentials"
 	"github.com/divvy-collector/divvy/cluster/member"
 )
+
+// secretVariable has the default of --cluster.secret-file.
+const secretVariable = "DIVVY_CLUSTER_SECRET_FILE"
 
 // readSecrets reads the file of --cluster.secret-file.
 func (c *ClusterConfig) readSecrets() (credentials.List, error) {
@@ -52,9 +56,21 @@ func (m *clusterMember) loadCertificates() error {
 	return nil
 }
 
-// configureTrust sets the credentials of node.
-func (m *clusterMember) configureTrust(node *member.Config) error {
-	m.isOpen = !m.cfg.TLS.Enabled
+// checkClosed returns an error if a stranger on another machine could join a node that listens on this address.
+func (c *ClusterConfig) checkClosed(listen netip.AddrPort) error {
+	if c.SecretFile != "" || c.TLS.Enabled || listen.Addr().IsLoopback() {
+		return nil
+	}
+
+	return fmt.Errorf("any client that reaches port %d could join this cluster and get its data. Create a secret with\n\n"+
+		"  head -c 32 /dev/urandom | base64 > cluster.secret\n\n"+
+		"copy it to all nodes, and set --cluster.secret-file=cluster.secret or $%s; or use --cluster.enable-tls.\n"+
+		"To join running nodes of Alloy, or of divvy without a secret, see divvy doc cluster-settings",
+		listen.Port(), secretVariable)
+}
+
+// configureTrust sets the credentials of node, which listens on the given address.
+func (m *clusterMember) configureTrust(node *member.Config, listen netip.Addr) error {
 	if m.cfg.SecretFile != "" {
 		list, err := m.cfg.readSecrets()
 		if err != nil {
@@ -65,11 +81,17 @@ func (m *clusterMember) configureTrust(node *member.Config) error {
 				"path", m.cfg.SecretFile)
 		}
 
-		m.isOpen = m.isOpen && list.IsOpen()
+		m.isGossipOpen = list.IsOpen()
 		node.ReadSecrets = m.cfg.readSecrets
 	}
 	if !m.cfg.TLS.Enabled {
 		return nil
+	}
+
+	// Without a name, peers compare the certificate with the address that a connection comes from.
+	m.certificateName = cmp.Or(m.cfg.TLS.ServerName, node.Advertise.Addr().String())
+	if m.cfg.TLS.ServerName == "" && listen == node.Advertise.Addr() {
+		node.Source = listen
 	}
 
 	node.CurrentCAs = m.certificates.Authorities
@@ -82,9 +104,20 @@ func (m *clusterMember) configureTrust(node *member.Config) error {
 	return m.loadCertificates()
 }
 
-// isOpenDespitePassword reports whether the routes for peers give anyone the data that the password of the http
-// block protects.
-func (m *clusterMember) isOpenDespitePassword() bool { return m.isOpen && m.listener.HasPassword() }
+// describeOpenRoutes says what clients without credentials can do through the routes for peers, or returns "".
+func (m *clusterMember) describeOpenRoutes() string {
+	switch {
+	case m.node == nil || m.cfg.TLS.Enabled:
+		return ""
+	case m.isGossipOpen:
+		return "--cluster.secret-file has the word none, so any client that reaches the port can join and take targets: " +
+			"remove it when the last Alloy node has left"
+	case m.cfg.SecretFile == "" && m.listener.HasPassword():
+		return "the password of the http block does not protect the routes for peers, " +
+			"so anyone who reaches the port can read labels and log lines: set --cluster.secret-file on all nodes"
+	}
+	return ""
+}
 
 // certificateInterval is how often the certificates of the server and the cluster are read.
 const certificateInterval = 2 * time.Second
@@ -92,14 +125,14 @@ const certificateInterval = 2 * time.Second
 // followCredentials applies renewed certificates, and warns of an open cluster, until ctx is done.
 func (m *clusterMember) followCredentials(ctx context.Context) {
 	failure := rate.Sometimes{Interval: time.Minute}
-	var wasOpen, hasFailed bool
+	var warned string
+	var hasFailed bool
 	for wait := time.Duration(0); backoff.Sleep(ctx, wait); wait = certificateInterval {
-		isOpen := m.isOpenDespitePassword()
-		if isOpen && !wasOpen {
-			m.log.Warn("the password of the http block does not protect the routes for peers, " +
-				"through which anyone can read labels and log lines; set --cluster.secret-file or --cluster.enable-tls")
+		warning := m.describeOpenRoutes()
+		if warning != "" && warning != warned {
+			m.log.Warn(warning)
 		}
-		wasOpen = isOpen
+		warned = warning
 
 		// One failure is normal, because a certificate and its key are two files.
 		err := m.renewCertificates()
@@ -118,7 +151,7 @@ func (m *clusterMember) renewCertificates() error {
 	var unread, invalid error
 	if m.cfg.Enabled && m.cfg.TLS.Enabled {
 		unread = m.loadCertificates()
-		invalid = m.certificates.Verify()
+		invalid = m.certificates.Verify(m.certificateName)
 	}
 	if m.listener.IsOutdated() {
 		unread = cmp.Or(unread, m.listener.Refresh())

@@ -257,9 +257,7 @@ func (m *clusterMember) listConditions() []condition.Condition {
 		list = append(list, condition.Condition{Code: condition.LocationUnknown, Detail: err.Error()})
 	}
 
-	if m.isOpenDespitePassword() {
-		const detail = "the password of the http block does not protect the routes for peers, " +
-			"so anyone who reaches the port can read labels and log lines: set --cluster.secret-file on all nodes"
+	if detail := m.describeOpenRoutes(); detail != "" {
 		list = append(list, condition.Condition{Code: condition.PeerRoutesOpen, Detail: detail})
 	}
 	return append(list, m.node.Conditions()...)

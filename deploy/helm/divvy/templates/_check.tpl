@@ -12,6 +12,9 @@
 {{- if and $parts.logFiles (not $parts.daemonSet) -}}
 {{- fail "logs.pods.source=files needs a pod on each host: set controller.type=daemonset, or logs.pods.source=api" -}}
 {{- end -}}
+{{- if not (or $v.cluster.useSecret $v.tls.enabled) -}}
+{{- fail "any pod could join the cluster and get its data: set cluster.useSecret=true or tls.enabled=true; for a running cluster, see divvy doc cluster-settings" -}}
+{{- end -}}
 {{- if not (regexMatch "^[a-z]" (include "divvy.name" .)) -}}
 {{- fail "the name of a Service must begin with a letter: set fullnameOverride" -}}
 {{- end -}}
