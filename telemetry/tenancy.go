@@ -14,6 +14,13 @@ const (
 	// TenantLabel names the tenant of a series. It is not sent as a label.
 	TenantLabel = "__tenant_id__"
 
+	// NamespaceLabel names the Kubernetes namespace of a series or a line.
+	NamespaceLabel = "namespace"
+
+	// EnforceNamespaceLabel is "true" for a target whose page cannot change its NamespaceLabel, even with
+	// honor_labels, and cannot redirect to another host.
+	EnforceNamespaceLabel = "__enforce_namespace__"
+
 	// TenantHeader names the tenant of a request, in canonical form.
 	TenantHeader = "X-Scope-Orgid"
 

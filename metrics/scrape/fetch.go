@@ -31,7 +31,12 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 	req.Host = cmp.Or(s.cfg.Host, req.Host)
 	req.Close = j.renew // the next request then reconnects and resolves the name again
 
-	resp, err := s.client.Do(req)
+	client := s.client
+	if id.EnforcesNamespace {
+		client = restrictToHost(client)
+	}
+
+	resp, err := client.Do(req)
 	if err != nil {
 		return fetch.Page{}, http1.ExplainAlert(err)
 	}

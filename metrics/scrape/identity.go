@@ -274,7 +274,7 @@ func readDuration(lb *labels.Builder, name string) (time.Duration, error) {
 	return time.Duration(d), err
 }
 
-// readFlags reads the labels about histograms.
+// readFlags reads the labels that are true or false.
 func (id *identity) readFlags(lb *labels.Builder) error {
 	var errs []error
 	read := func(name string) bool {
@@ -288,6 +288,7 @@ func (id *identity) readFlags(lb *labels.Builder) error {
 	id.NHCB = read(nhcbLabel)
 	id.Classic = read(classicLabel)
 	id.Native = read(nativeLabel)
+	id.EnforcesNamespace = lb.Get(telemetry.EnforceNamespaceLabel) == "true"
 	id.keepsLastPage = lb.Get(LastPageLabel) == "true"
 	return errors.Join(errs...)
 }

@@ -101,7 +101,7 @@ func (w *Walk) auditSeries(e *entry, lset telemetry.Labels) bool {
 
 	// The type may select the rule of an aggregation, and thus the handle.
 	hint := w.family.findTypeHint(lset)
-	h := w.visit.Sink.Resolve(addTargetLabels(lset, w.visit.Target.Labels, w.visit.Rules.HonorLabels), hint)
+	h := w.visit.Sink.Resolve(w.visit.Target.addLabels(lset, w.visit.Rules.HonorLabels), hint)
 	w.matcher.releaseHandle(w.visit.Sink, h)
 
 	// A limited entry has no handle, and handles of different epochs are not comparable.

@@ -123,7 +123,7 @@ func (v *Visit) findCollidingPair(body []byte, rules []namedRule) (a, b telemetr
 
 // applyRules returns the labels of an exposed series after the rules. They are empty if it is dropped.
 func (v *Visit) applyRules(lset telemetry.Labels, rules []namedRule) telemetry.Labels {
-	b := labels.NewBuilder(addTargetLabels(lset, v.Target.Labels, v.Rules.HonorLabels))
+	b := labels.NewBuilder(v.Target.addLabels(lset, v.Rules.HonorLabels))
 	for _, r := range rules {
 		if !relabel.ProcessBuilder(b, r.Config) {
 			return labels.EmptyLabels()

@@ -16,8 +16,8 @@ var errNoName = errors.New("metric name is missing")
 
 // completeLabels adds the target's labels to lset and validates the result. An error fails the
 // whole scrape, because a partial result would hide that the target is faulty.
-func (r *Rules) completeLabels(lset, target telemetry.Labels) (telemetry.Labels, error) {
-	lset = addTargetLabels(lset, target, r.HonorLabels)
+func (r *Rules) completeLabels(lset telemetry.Labels, target *Target) (telemetry.Labels, error) {
+	lset = target.addLabels(lset, r.HonorLabels)
 
 	if !lset.Has(model.MetricNameLabel) {
 		return lset, errNoName
@@ -47,10 +47,15 @@ func (r *Rules) describeInvalid(lset telemetry.Labels) string {
 	return cause
 }
 
-// addTargetLabels merges target into lset. On a conflict, the series' label wins if honor is set,
+// isEnforced reports whether a label of the target wins even with honor_labels.
+func (t *Target) isEnforced(name string) bool {
+	return name == telemetry.TenantLabel || (t.EnforcesNamespace && name == telemetry.NamespaceLabel)
+}
+
+// addLabels merges the target's labels into lset. On a conflict, the series' label wins if honor is set,
 // and is renamed to exported_… otherwise. Its tenant label is always renamed, so that a target
 // cannot write to another tenant.
-func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels {
+func (t *Target) addLabels(lset telemetry.Labels, honor bool) telemetry.Labels {
 	lb := labels.NewBuilder(lset)
 	var renamed []labels.Label
 	if own := lset.Get(telemetry.TenantLabel); own != "" {
@@ -59,9 +64,10 @@ func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels
 		lb.Reset(lset)
 	}
 
-	target.Range(func(l labels.Label) {
-		// An empty value must not remove the target's tenant either.
-		if honor && lset.Has(l.Name) && l.Name != telemetry.TenantLabel {
+	t.Labels.Range(func(l labels.Label) {
+		// An empty value must not remove an enforced label either.
+		mayStay := !t.isEnforced(l.Name) || lset.Get(l.Name) == l.Value
+		if honor && lset.Has(l.Name) && mayStay {
 			return
 		}
 		if val := lset.Get(l.Name); val != "" {

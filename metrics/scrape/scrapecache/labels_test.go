@@ -12,7 +12,7 @@ func TestAPageCannotChooseItsTenant(t *testing.T) {
 	f := func(tenantOfTarget string, honor bool, want string) {
 		t.Helper()
 		target := labels.NewBuilder(labels.EmptyLabels()).Set("__tenant_id__", tenantOfTarget).Labels()
-		if got := addTargetLabels(labels.FromStrings("__tenant_id__", "own"), target, honor).String(); got != want {
+		if got := (&Target{Labels: target}).addLabels(labels.FromStrings("__tenant_id__", "own"), honor).String(); got != want {
 			t.Errorf("got %s; want %s", got, want)
 		}
 	}
@@ -24,7 +24,7 @@ func TestAPageCannotChooseItsTenant(t *testing.T) {
 
 func TestAnEmptyLabelDoesNotRemoveTheTargetsTenant(t *testing.T) {
 	target := labels.FromStrings("__tenant_id__", "a")
-	if got := addTargetLabels(labels.FromStrings("__tenant_id__", ""), target, true); got != target {
+	if got := (&Target{Labels: target}).addLabels(labels.FromStrings("__tenant_id__", ""), true); got != target {
 		t.Errorf("got %s; want %s", got, target)
 	}
 }
@@ -35,8 +35,30 @@ func TestChangedRulesSeeTheTargetsTenant(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	filter := revisionFilter{target: labels.FromStrings("__tenant_id__", "a"), honorLabels: true}
+	filter := revisionFilter{target: &Target{Labels: labels.FromStrings("__tenant_id__", "a")}, honorLabels: true}
 	if got := filter.labelValue(&line, nil, "__tenant_id__"); got != "a" {
 		t.Errorf("got %q; want a", got)
 	}
+}
+
+func TestAPageCannotChangeAnEnforcedNamespace(t *testing.T) {
+	target := &Target{Labels: labels.FromStrings("job", "pods", "namespace", "shop"), EnforcesNamespace: true}
+	f := func(exposed, want string) {
+		t.Helper()
+		if got := target.addLabels(labels.FromStrings("job", "own", "namespace", exposed), true).String(); got != want {
+			t.Errorf("got %s; want %s", got, want)
+		}
+
+		var line exposition.Line
+		if err := line.Parse([]byte(`m{namespace="` + exposed + `"} 1` + "\n")); err != nil {
+			t.Fatal(err)
+		}
+		filter := revisionFilter{target: target, honorLabels: true}
+		if got := filter.labelValue(&line, nil, "namespace"); got != "shop" {
+			t.Errorf("changed rules see the namespace %q", got)
+		}
+	}
+	f("bank", `{exported_namespace="bank", job="own", namespace="shop"}`)
+	f("shop", `{job="own", namespace="shop"}`)
+	f("", `{job="own", namespace="shop"}`)
 }

@@ -45,7 +45,7 @@ func (v *Visit) publishLive(body []byte, r *Result) {
 func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 	var lset telemetry.Labels
 	p.Labels(&lset)
-	lset = addTargetLabels(lset, v.Target.Labels, v.Rules.HonorLabels)
+	lset = v.Target.addLabels(lset, v.Rules.HonorLabels)
 
 	var t *int64
 	var value any
@@ -72,7 +72,7 @@ func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 func (v *Visit) ListSeries(body []byte) iter.Seq[telemetry.Labels] {
 	return func(yield func(telemetry.Labels) bool) {
 		for lset := range v.listExposed(body) {
-			if !yield(addTargetLabels(lset, v.Target.Labels, v.Rules.HonorLabels)) {
+			if !yield(v.Target.addLabels(lset, v.Rules.HonorLabels)) {
 				return
 			}
 		}

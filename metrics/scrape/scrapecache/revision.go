@@ -18,7 +18,7 @@ import (
 type revisionFilter struct {
 	revision    *telemetry.Revision // nil: the filter is inactive
 	byNameOnly  bool                // the revision depends only on the metric name
-	target      telemetry.Labels
+	target      *Target
 	honorLabels bool
 	values      []byte
 	hasResult   bool   // last and unchanged are from this scrape
@@ -41,7 +41,7 @@ func (r *revisionFilter) loadRevision(v *Visit, since telemetry.Epoch) bool {
 		}
 	}
 
-	r.target = v.Target.Labels
+	r.target = v.Target
 	r.honorLabels = v.Rules.HonorLabels
 	r.hasResult = false
 	r.byNameOnly = len(r.revision.Names) == 1 && r.revision.Names[0] == model.MetricNameLabel
@@ -52,7 +52,7 @@ func (r *revisionFilter) isActive() bool { return r.revision != nil }
 
 func (r *revisionFilter) deactivate() {
 	r.revision = nil
-	r.target = telemetry.Labels{}
+	r.target = nil
 }
 
 // affectsValues reports whether a series with r.values is affected.
@@ -98,10 +98,10 @@ func (r *revisionFilter) affectsLine(l *exposition.Line, f *family) bool {
 	return r.affectsValues()
 }
 
-// labelValue returns the value that a label of the line has after addTargetLabels.
+// labelValue returns the value that a label of the line has after Target.addLabels.
 func (r *revisionFilter) labelValue(l *exposition.Line, f *family, name string) string {
-	targetValue := r.target.Get(name)
-	overridesLine := targetValue != "" && !r.honorLabels
+	targetValue := r.target.Labels.Get(name)
+	overridesLine := targetValue != "" && (!r.honorLabels || r.target.isEnforced(name))
 	if overridesLine || name == telemetry.TenantLabel {
 		return targetValue
 	}

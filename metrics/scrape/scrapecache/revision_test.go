@@ -95,7 +95,7 @@ func TestRevisionFilterAppliesTargetLabels(t *testing.T) {
 	revision := &telemetry.Revision{Names: []string{"job"}, Same: func(values []byte) bool { return values[0] != 'a' }}
 	f := func(text string, honorLabels, want bool) {
 		t.Helper()
-		r := revisionFilter{revision: revision, target: labels.FromStrings("job", "a"), honorLabels: honorLabels}
+		r := revisionFilter{revision: revision, target: &Target{Labels: labels.FromStrings("job", "a")}, honorLabels: honorLabels}
 		if got := r.affectsText([]byte(text+" 1\n"), len(text), &exposition.Line{}, &family{}); got != want {
 			t.Errorf("%s, honorLabels %t: affected is %t", text, honorLabels, got)
 		}

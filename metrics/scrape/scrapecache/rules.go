@@ -70,4 +70,6 @@ type Target struct {
 	NHCB    bool // convert classic histograms to native ones
 	Classic bool // keep classic histograms in addition to native ones
 	Native  bool // accept native histograms
+
+	EnforcesNamespace bool // see telemetry.EnforceNamespaceLabel
 }

@@ -44,7 +44,7 @@ func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*ent
 		return nil, nil
 	}
 
-	lset, err := v.Rules.completeLabels(lset, v.Target.Labels)
+	lset, err := v.Rules.completeLabels(lset, v.Target)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,29 @@
+package scrape
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+)
+
+// maxRedirects is the limit of net/http, which a client with its own policy has to apply itself.
+const maxRedirects = 10
+
+// restrictToHost returns a copy of client that follows no redirect to another host. Such a redirect
+// would give the page of another namespace the labels of the target.
+func restrictToHost(client *http.Client) *http.Client {
+	restricted := *client
+	restricted.CheckRedirect = func(next *http.Request, via []*http.Request) error {
+		switch {
+		case next.URL.Hostname() != via[0].URL.Hostname():
+			return fmt.Errorf("the target redirects to %s, but its namespace is enforced: "+
+				"scrape that host directly, or trust the namespace", next.URL.Host)
+		case client.CheckRedirect != nil:
+			return client.CheckRedirect(next, via)
+		case len(via) >= maxRedirects:
+			return errors.New("too many redirects")
+		}
+		return nil
+	}
+	return &restricted
+}
