@@ -85,6 +85,7 @@ var divvyOnlyArguments = map[string]bool{
 	"otelcol.exporter.loki argument . default_labels_enabled":                      true,
 	"otelcol.exporter.loki argument . honor_tenant_hint":                           true,
 	"otelcol.exporter.loki argument . legacy_label_names":                          true,
+	"otelcol.exporter.loki argument . namespace_label":                             true,
 	"pyroscope.echo export . receiver":                                             true, // the whole component
 	"pyroscope.write argument . wal":                                               true,
 	"pyroscope.write argument wal . max_bytes":                                     true, // size limit of the queue
@@ -102,7 +103,8 @@ func TestArgumentsMatchTable(t *testing.T) {
 			for path, a := range listArguments(kind) {
 				kindOf := map[bool]string{true: "block", false: "attr"}[a.Block]
 				isListOfSuites := strings.HasSuffix(path, "tls_config . cipher_suites") || path == "argument scrape . cipher_suites"
-				if !divvyOnlyArguments[kind.Name+" "+path] && !isListOfSuites {
+				isIsolation := path == "argument . enforce_namespace" || path == "argument . trusted_namespaces"
+				if !divvyOnlyArguments[kind.Name+" "+path] && !isListOfSuites && !isIsolation {
 					got[path] = row{Kind: kindOf, Required: a.Required}
 				}
 			}

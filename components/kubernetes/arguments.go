@@ -23,6 +23,8 @@ type operatorArgs struct {
 	// no effect on other resources.
 	KubernetesRole string `alloy:"kubernetes_role,attr,optional"`
 
+	Isolation args.Isolation `alloy:",squash"`
+
 	Selector   *Selector     `alloy:"selector,block,optional"` // of objects; nil: all
 	Clustering *clustering   `alloy:"clustering,block,optional"`
 	Rules      []*args.Rule  `alloy:"rule,block,optional"` // relabel targets before the object's rules

@@ -184,6 +184,7 @@ func (s *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 		Rules:         args.Rules(o.Rules),
 		Scrape:        o.Scrape.toDefaults(),
 		Role:          o.KubernetesRole,
+		Isolation:     kube.Isolation(o.Isolation),
 		FileAccess:    a.AllowFiles,
 		SyncTimeout:   o.InformerSyncTimeout,
 		Log:           s.env.Log,

@@ -31,9 +31,10 @@ func exporterLoki() kinds.Kind {
 type lokiArguments struct {
 	ForwardTo []loki.Receiver `alloy:"forward_to,attr"`
 
-	DefaultLabels map[string]bool `alloy:"default_labels_enabled,attr,optional"`
-	TenantHint    bool            `alloy:"honor_tenant_hint,attr,optional"`
-	LegacyNames   bool            `alloy:"legacy_label_names,attr,optional"`
+	DefaultLabels  map[string]bool `alloy:"default_labels_enabled,attr,optional"`
+	TenantHint     bool            `alloy:"honor_tenant_hint,attr,optional"`
+	LegacyNames    bool            `alloy:"legacy_label_names,attr,optional"`
+	NamespaceLabel bool            `alloy:"namespace_label,attr,optional"`
 }
 
 // Validate reports an unknown default label.
@@ -65,7 +66,12 @@ func newLokiExporter(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArgumen
 
 // Update replaces the arguments. Requests in progress use the previous ones.
 func (l *lokiExporter) Update(a lokiArguments) error {
-	l.settings.Store(&otlp.Settings{DefaultLabels: a.DefaultLabels, TenantHint: a.TenantHint, LegacyNames: a.LegacyNames})
+	l.settings.Store(&otlp.Settings{
+		DefaultLabels:  a.DefaultLabels,
+		TenantHint:     a.TenantHint,
+		NamespaceLabel: a.NamespaceLabel,
+		LegacyNames:    a.LegacyNames,
+	})
 
 	next := logs.Fanout(loki.Sinks(a.ForwardTo))
 	l.next.Store(&next)

@@ -2,6 +2,7 @@ package otelcol
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -118,6 +119,9 @@ func (p *podAttributes) watchPods(ctx context.Context, f *k8sattributes.Finder, 
 	}
 }
 
+// pollInterval is how often a wait for pods checks the table. It is short, because requests wait too.
+const pollInterval = 50 * time.Millisecond
+
 // relistTimeout is the longest time for which a reload keeps using the previous pod table.
 const relistTimeout = 10 * time.Second
 
@@ -138,7 +142,7 @@ func (p *podAttributes) waitForSync(ctx context.Context, f *k8sattributes.Finder
 
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
-	poll := time.NewTicker(50 * time.Millisecond)
+	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 
 	for {
@@ -157,11 +161,48 @@ func (p *podAttributes) waitForSync(ctx context.Context, f *k8sattributes.Finder
 	}
 }
 
+// errUnknownSender makes a sender retry, because its data would otherwise lose its namespace.
+var errUnknownSender = errors.New("find the sender's namespace: the list of pods is not available")
+
+// awaitSender returns when the data of a request can be annotated. With enforce_namespace, that includes a
+// short wait for the address of a new pod.
+func (p *podAttributes) awaitSender(ctx context.Context) error {
+	p.demand.awaitPods(ctx)
+	if a, _ := p.desired.Get(); !a.Isolation.Enabled {
+		return nil
+	}
+
+	t, f := p.table.Load(), p.finder.Load()
+	if t == nil || f == nil {
+		return errUnknownSender
+	}
+
+	sender := extractIP(client.FromContext(ctx).Addr)
+	for {
+		isKnown, deadline := t.CheckSender(sender, time.Now())
+		if isKnown {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			break
+		}
+
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pollInterval):
+		}
+	}
+
+	if complete, err := f.State(); !complete || err != nil {
+		return errUnknownSender
+	}
+	return nil
+}
+
 // annotateResource adds the metadata of its pod to a resource, or only the sender's address in
 // passthrough mode.
 func (p *podAttributes) annotateResource(ctx context.Context, resource pcommon.Resource) {
-	p.demand.awaitPods(ctx)
-
 	sender := extractIP(client.FromContext(ctx).Addr)
 	if t := p.table.Load(); t != nil {
 		t.Annotate(resource.Attributes(), sender)
@@ -183,6 +224,10 @@ func extractIP(a net.Addr) netip.Addr {
 }
 
 func (p *podAttributes) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
+	if err := p.awaitSender(ctx); err != nil {
+		return err
+	}
+
 	for _, r := range d.ResourceMetrics().All() {
 		p.annotateResource(ctx, r.Resource())
 	}
@@ -190,6 +235,10 @@ func (p *podAttributes) consumeMetrics(ctx context.Context, d pmetric.Metrics) e
 }
 
 func (p *podAttributes) consumeLogs(ctx context.Context, d plog.Logs) error {
+	if err := p.awaitSender(ctx); err != nil {
+		return err
+	}
+
 	for _, r := range d.ResourceLogs().All() {
 		p.annotateResource(ctx, r.Resource())
 	}
@@ -197,6 +246,10 @@ func (p *podAttributes) consumeLogs(ctx context.Context, d plog.Logs) error {
 }
 
 func (p *podAttributes) consumeTraces(ctx context.Context, d ptrace.Traces) error {
+	if err := p.awaitSender(ctx); err != nil {
+		return err
+	}
+
 	for _, r := range d.ResourceSpans().All() {
 		p.annotateResource(ctx, r.Resource())
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/otel/k8sattributes"
 )
@@ -24,6 +25,8 @@ type podArguments struct {
 	WaitTimeout time.Duration `alloy:"wait_for_metadata_timeout,attr,optional"`
 	SyncPeriod  time.Duration `alloy:"watch_sync_period,attr,optional"` // no effect: a watch delivers changes
 	Grace       time.Duration `alloy:"pod_delete_grace_period,attr,optional"`
+
+	Isolation args.Isolation `alloy:",squash"`
 
 	Extract extractBlock       `alloy:"extract,block,optional"`
 	Filter  podFilter          `alloy:"filter,block,optional"`
@@ -119,6 +122,10 @@ func (a *podArguments) Validate() error {
 		fail("auth_type %q is not known; use %s", a.Auth, strings.Join(authTypes, ", "))
 	}
 
+	if a.Passthrough && a.Isolation.Enabled {
+		fail("enforce_namespace needs the list of pods; remove passthrough")
+	}
+
 	for _, name := range a.Extract.Metadata {
 		if !slices.Contains(k8sattributes.Names(), name) {
 			fail("metadata %q is not known; use some of %s", name, strings.Join(k8sattributes.Names(), ", "))
@@ -185,6 +192,7 @@ func (a podArguments) buildTableConfig() k8sattributes.Wanted {
 		OTel:                a.Extract.OTel,
 		DeploymentFromOwner: !a.Extract.FromReplica,
 		Grace:               a.Grace,
+		Isolation:           kube.Isolation(a.Isolation),
 	}
 	if w.Metadata == nil {
 		w.Metadata = k8sattributes.DefaultNames()

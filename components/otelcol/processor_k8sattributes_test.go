@@ -2,13 +2,17 @@ package otelcol
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/k8sattributes"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/testkit/kubetest"
 )
@@ -121,4 +125,22 @@ test.resources "end" { }`
 	if one := <-got; !strings.Contains(one, "k8s.pod.name:web-0") {
 		t.Errorf("the first span has the attributes %s", one)
 	}
+}
+
+func TestEnforcedNamespaceRejectsDataWhilePodsAreNotListed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a podArguments
+		a.Isolation.Enabled = true
+		p := &podAttributes{desired: cell.New(a)}
+		if err := p.awaitSender(t.Context()); !errors.Is(err, errUnknownSender) {
+			t.Errorf("without a table: %v", err)
+		}
+
+		f := &k8sattributes.Finder{Table: k8sattributes.NewTable(a.buildTableConfig())}
+		p.finder.Store(f)
+		p.table.Store(f.Table)
+		if err := p.awaitSender(t.Context()); !errors.Is(err, errUnknownSender) {
+			t.Errorf("with an incomplete table: %v", err)
+		}
+	})
 }

@@ -81,7 +81,7 @@ func BenchmarkAllTargets(b *testing.B) {
 			for b.Loop() {
 				tasks := map[string]*task{}
 				for name, t := range s.tasks {
-					tasks[name] = newTask(t.object, t.scrape, t.sources)
+					tasks[name] = newTask(t.object, t.scrape, t.sources, restriction{})
 				}
 				buildJobs(tasks, new(keyindex.Index[uint64]))
 			}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/kube"
 )
 
 // A Kind is the plural API name of a custom resource.
@@ -40,6 +41,9 @@ type Config struct {
 	// FileAccess lets objects name files of this machine: certificates,
 	// credentials and lists of targets.
 	FileAccess bool
+
+	// Isolation restricts objects to the pods of their own namespace; zero: none is restricted.
+	Isolation kube.Isolation
 
 	// Sharing is the node whose pods PodMonitors are limited to; nil: they get all pods.
 	Sharing *owner.HostWatcher

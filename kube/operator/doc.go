@@ -23,6 +23,7 @@
 // Invariant: a job that did not change is the same pointer in the next list.
 // Invariant: two targets of a list never have the same URL and public labels; the
 // first job by name has them.
+// Invariant: with Config.Isolation, each series of a restricted object has its namespace.
 // Invariant: Publish is called by one goroutine at a time, never after Run has
 // returned.
 //

@@ -33,6 +33,8 @@ type relabeller struct {
 	rules    []*relabel.Config
 	filter   earlyFilter // the rules that can be evaluated first
 
+	restriction restriction
+
 	// interval and timeout are the defaults, which are already validated.
 	interval, timeout string
 }
@@ -117,6 +119,9 @@ func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.
 	if err := r.validateTarget(b); err != nil {
 		return telemetry.Labels{}, err
 	}
+	if err := r.restriction.restrictTarget(b, shared, own); err != nil {
+		return telemetry.Labels{}, err
+	}
 
 	location := owner.FindLocation(b.Range)
 	if host := own.Get(owner.PodHostLabel); host != "" { // rules cannot change it
@@ -141,7 +146,8 @@ func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.
 func isScrapeSetting(name string) bool {
 	switch name {
 	case model.AddressLabel, model.SchemeLabel, model.MetricsPathLabel,
-		model.ScrapeIntervalLabel, model.ScrapeTimeoutLabel, nhcbLabel, classicLabel, nativeLabel:
+		model.ScrapeIntervalLabel, model.ScrapeTimeoutLabel, nhcbLabel, classicLabel, nativeLabel,
+		telemetry.EnforceNamespaceLabel:
 		return true
 	}
 	return strings.HasPrefix(name, model.ParamLabelPrefix)

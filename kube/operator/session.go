@@ -320,6 +320,11 @@ func (s *session) translateObject(c *watch.Custom, o *objectState) []*config.Scr
 
 	o.refs = res.Refs
 	o.err = err
+
+	if err := s.conf.findRestriction(c.Namespace).restrictScrapes(res.Scrapes); err != nil {
+		o.err = err
+		return nil
+	}
 	return res.Scrapes
 }
 
@@ -345,9 +350,11 @@ func (s *session) buildTasks(k objectKey, o *objectState, scrapes []*config.Scra
 
 // createTask returns a new task for c. It succeeds before.tasks[i], unless i is negative.
 func (s *session) createTask(k objectKey, c *config.ScrapeConfig, before *objectState, i int) (*task, error) {
+	r := s.conf.findRestriction(k.namespace)
+
 	// The previous task's sources are released later, so sources that both tasks use keep running.
 	if i >= 0 && before.tasks[i].hasSameDiscovery(c) {
-		t := newTask(k, c, before.tasks[i].sources)
+		t := newTask(k, c, before.tasks[i].sources, r)
 		before.tasks[i].sources = nil
 		return t, nil
 	}
@@ -357,7 +364,7 @@ func (s *session) createTask(k objectKey, c *config.ScrapeConfig, before *object
 		return nil, err
 	}
 
-	t := newTask(k, c, from)
+	t := newTask(k, c, from, r)
 	if i >= 0 && before.tasks[i].last != nil {
 		t.stale = slices.Clone(before.tasks[i].last.Targets)
 	}

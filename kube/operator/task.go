@@ -44,7 +44,7 @@ type hashedTarget struct {
 
 // newTask returns the task of a scrape configuration, with the targets that its
 // sources have found already.
-func newTask(object objectKey, c *config.ScrapeConfig, from []*targetSource) *task {
+func newTask(object objectKey, c *config.ScrapeConfig, from []*targetSource, r restriction) *task {
 	t := &task{
 		object:      object,
 		scrape:      c,
@@ -54,6 +54,7 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*targetSource) *ta
 		targetErrs:  map[string]error{},
 		extraParams: encodeExtraParams(c.Params),
 	}
+	t.rules.restriction = r
 
 	for i, s := range from {
 		t.filters = append(t.filters, s.NewFilter(c.ServiceDiscoveryConfigs))

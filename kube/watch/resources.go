@@ -58,14 +58,14 @@ func listResourceTypes() map[string]resourceType {
 		},
 		"endpoints": {
 			object:  &endpoints{},
-			trim:    trimMeta,
+			trim:    trimEndpoints,
 			pack:    packObject[endpoints],
 			indexes: endpointsIndexes(),
 			client:  core,
 		},
 		"endpointslices": {
 			object:  &discoveryv1.EndpointSlice{},
-			trim:    trimMeta,
+			trim:    trimEndpoints,
 			pack:    packObject[discoveryv1.EndpointSlice],
 			indexes: sliceIndexes(),
 			client:  discovery,

@@ -13,7 +13,7 @@ import (
 type event struct {
 	version   uint64
 	time      time.Time
-	namespace string // of the involved object; empty if it is cluster-scoped
+	namespace string // of the event; empty if the involved object is cluster-scoped
 	line      []byte
 }
 
@@ -29,10 +29,16 @@ func convertEvent(e *corev1.Event, asJSON bool) (event, error) {
 	if asJSON {
 		format = appendJSON
 	}
+	// The author of an event can name an object of any namespace, but needs a permission for that of the event.
+	namespace := e.Namespace
+	if e.InvolvedObject.Namespace == "" {
+		namespace = ""
+	}
+
 	return event{
 		version:   version,
 		time:      timeOf(e).UTC(),
-		namespace: e.InvolvedObject.Namespace,
+		namespace: namespace,
 		line:      format(nil, e),
 	}, nil
 }

@@ -85,3 +85,15 @@ func TestCursorRoundTrip(t *testing.T) {
 		t.Errorf("a newer version is read as %+v", c)
 	}
 }
+
+func TestEventCannotNameAnotherNamespace(t *testing.T) {
+	f := func(ofObject, want string) {
+		t.Helper()
+		e := &corev1.Event{Namespace: "shop", ResourceVersion: "1", InvolvedObject: corev1.ObjectReference{Namespace: ofObject}}
+		if got, err := convertEvent(e, false); err != nil || got.namespace != want {
+			t.Errorf("an object in %q gives %q, %v; want %q", ofObject, got.namespace, err, want)
+		}
+	}
+	f("bank", "shop")
+	f("", "")
+}

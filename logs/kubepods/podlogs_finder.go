@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
+	divvykube "github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -35,9 +36,10 @@ import (
 // PodLogsConfig selects the PodLogs objects to use and the receiver of their containers.
 type PodLogsConfig struct {
 	API        *rest.Config
-	Objects    string        // label selector for the objects; "": all
-	Namespaces kube.Selector // selects the namespaces of the objects
-	Node       string        // restricts pods to this node; "": all nodes
+	Objects    string              // label selector for the objects; "": all
+	Namespaces kube.Selector       // selects the namespaces of the objects
+	Node       string              // restricts pods to this node; "": all nodes
+	Isolation  divvykube.Isolation // restricts objects to the pods of their own namespace
 	Log        *slog.Logger
 
 	// Publish is called with the labels of all containers after each change.
@@ -206,6 +208,9 @@ func (f *PodLogsFinder) loadSelections(cfg PodLogsConfig, objects *watch.Lease, 
 		}
 
 		sel.object = c
+		if cfg.Isolation.Restricts(c.Namespace) {
+			sel.onlyNamespace = c.Namespace
+		}
 		list = append(list, sel)
 	}
 	slices.SortFunc(list, func(a, b podSelection) int { return strings.Compare(a.job, b.job) })

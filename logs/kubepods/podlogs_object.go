@@ -20,6 +20,7 @@ type podSelection struct {
 	job              string
 	pods, namespaces labels.Selector
 	rules            []*relabel.Config
+	onlyNamespace    string // to which the object is restricted; empty: none
 }
 
 func parsePodLogs(p *watch.PodLogs) (c podSelection, err error) {

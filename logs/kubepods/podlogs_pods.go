@@ -21,7 +21,8 @@ func selectContainers(selections []podSelection, pods []*corev1.Pod, namespaces 
 	for _, c := range selections {
 		for _, p := range pods {
 			namespaceLabels, exists := namespaces[p.Namespace]
-			if !exists || !c.namespaces.Matches(namespaceLabels) || !c.pods.Matches(kube.Set(p.Labels)) {
+			isAllowed := exists && (c.onlyNamespace == "" || c.onlyNamespace == p.Namespace)
+			if !isAllowed || !c.namespaces.Matches(namespaceLabels) || !c.pods.Matches(kube.Set(p.Labels)) {
 				continue
 			}
 
@@ -48,7 +49,11 @@ func selectContainers(selections []podSelection, pods []*corev1.Pod, namespaces 
 				if b.Get("job") == "" {
 					b.Set("job", c.job)
 				}
-				out = append(out, b.Labels())
+				if c.onlyNamespace != "" {
+					b.Set("__pod_namespace__", p.Namespace) // selects the log that is read
+					b.Set(telemetry.NamespaceLabel, p.Namespace)
+				}
+				out = append(out, telemetry.RenameTenantLabel(b.Labels()))
 			}
 		}
 	}

@@ -152,3 +152,30 @@ func TestFinderFollowsTheCluster(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestObjectChoosesNeitherTenantNorNamespace(t *testing.T) {
+	c, err := parsePodLogs(newPodLogs(t, "x", `{relabelings: [
+		{targetLabel: __tenant_id__, replacement: bank},
+		{targetLabel: __pod_namespace__, replacement: bank},
+		{targetLabel: namespace, replacement: bank}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.onlyNamespace = "shop"
+
+	pods := []*corev1.Pod{newPod("shop", "web", nil), newPod("bank", "ledger", nil)}
+	list, _ := Targets(selectContainers([]podSelection{c}, pods, map[string]kube.Set{"shop": nil, "bank": nil}), "")
+
+	var got []string
+	for _, target := range list {
+		got = append(got, target.Stream.Labels.String())
+	}
+	slices.Sort(got)
+	want := []string{
+		`{exported___tenant_id__="bank", instance="shop/web:app", job="shop/x", namespace="shop"}`,
+		`{exported___tenant_id__="bank", instance="shop/web:prepare", job="shop/x", namespace="shop"}`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}

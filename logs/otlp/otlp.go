@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/otlptranslator"
 	"github.com/prometheus/prometheus/model/labels"
 	"go.opentelemetry.io/collector/pdata/pcommon"
@@ -45,6 +46,8 @@ type Settings struct {
 	DefaultLabels map[string]bool
 	// TenantHint enables the hint loki.tenant.
 	TenantHint bool
+	// NamespaceLabel takes the label namespace from the resource's k8s.namespace.name, and from nothing else.
+	NamespaceLabel bool
 	// LegacyNames keeps repeated underscores in label names, and prefixes a single leading one with "key".
 	LegacyNames bool
 }
@@ -103,7 +106,10 @@ func (s Settings) convertRecord(r record, table *logsource.StreamTable, now int6
 		}
 	}
 
-	b := s.normalizeLabels(found)
+	b := labels.NewBuilder(telemetry.RenameTenantLabel(s.normalizeLabels(found)))
+	if s.NamespaceLabel {
+		r.setNamespace(b)
+	}
 	if s.TenantHint {
 		b.Set(logs.LabelTenant, telemetry.Text(r.findTenant()))
 	}
@@ -112,7 +118,7 @@ func (s Settings) convertRecord(r record, table *logsource.StreamTable, now int6
 
 // normalizeLabels returns labels with names that Loki accepts. It skips names that cannot be
 // converted.
-func (s Settings) normalizeLabels(found map[string]string) *labels.Builder {
+func (s Settings) normalizeLabels(found map[string]string) telemetry.Labels {
 	//lint:ignore SA1019 The Collector's Loki exporter used this rule until it was removed.
 	namer := otlptranslator.LabelNamer{UnderscoreLabelSanitization: s.LegacyNames}
 	namer.PreserveMultipleUnderscores = s.LegacyNames
@@ -123,7 +129,20 @@ func (s Settings) normalizeLabels(found map[string]string) *labels.Builder {
 			b.Set(name, telemetry.Text(value))
 		}
 	}
-	return b
+	return b.Labels()
+}
+
+// setNamespace sets the label namespace to that of the resource. Another value gets the prefix exported_.
+func (r record) setNamespace(b *labels.Builder) {
+	var namespace string
+	if v, ok := r.resource.Get("k8s.namespace.name"); ok {
+		namespace = telemetry.Text(v.AsString())
+	}
+
+	if own := b.Get(telemetry.NamespaceLabel); own != "" && own != namespace {
+		b.Set(model.ExportedLabelPrefix+telemetry.NamespaceLabel, own)
+	}
+	b.Set(telemetry.NamespaceLabel, namespace)
 }
 
 // collectLabels returns the labels of r, by the names of their attributes.

@@ -139,3 +139,29 @@ func TestSettingsSelectLabelsAndTenant(t *testing.T) {
 	f(Settings{TenantHint: true, LegacyNames: true}, `{__tenant_id__="shop", exporter="OTLP", job="shop", key_a__b="c", level="INFO"}`)
 	f(Settings{DefaultLabels: map[string]bool{"exporter": false, "job": true, "level": false}}, `{_a_b="c", job="shop"}`)
 }
+
+func TestSenderChoosesNeitherTenantNorNamespace(t *testing.T) {
+	attribute := func(key, value string) string {
+		return `{"key": "` + key + `", "value": {"stringValue": "` + value + `"}}`
+	}
+	f := func(s Settings, resource, name, want string) {
+		t.Helper()
+		record := `"attributes": [` + attribute(name, "bank") + "," + attribute(recordHint, name) + "]"
+		list, err := s.Lines(newSingleRecord(t, resource, record), &logsource.StreamTable{}, 7)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := list[0].Stream.Labels.String(); got != want {
+			t.Errorf("%s gives %s; want %s", name, got, want)
+		}
+	}
+
+	for _, name := range []string{"__tenant_id__", "__tenant.id__"} {
+		f(Settings{}, "", name, `{exported___tenant_id__="bank", exporter="OTLP"}`)
+	}
+
+	enforced := Settings{NamespaceLabel: true}
+	f(enforced, attribute("k8s.namespace.name", "shop"), "namespace", `{exported_namespace="bank", exporter="OTLP", namespace="shop"}`)
+	f(enforced, attribute("k8s.namespace.name", "bank"), "namespace", `{exporter="OTLP", namespace="bank"}`)
+	f(enforced, "", "namespace", `{exported_namespace="bank", exporter="OTLP"}`)
+}

@@ -7,12 +7,14 @@
 // It corresponds to the k8sattributes processor of the OpenTelemetry Collector, and uses the same
 // attribute names. A Finder watches the cluster and keeps a Table up to date.
 //
-// Invariant: existing attributes of a resource are never overwritten.
+// Invariant: existing attributes of a resource are never overwritten, except for the namespace with an Isolation.
 package k8sattributes
 
 import (
 	"regexp"
 	"time"
+
+	"github.com/divvy-collector/divvy/kube"
 )
 
 // Wanted configures the attributes to extract and the pods to consider.
@@ -28,6 +30,9 @@ type Wanted struct {
 	Rules   []Rule // tried in order; none: DefaultRules
 	Exclude []*regexp.Regexp
 	Grace   time.Duration // how long a deleted pod is kept for late data
+
+	// Isolation takes the namespace from the sender's address, whatever the resource claims.
+	Isolation kube.Isolation
 }
 
 // A Note is a rule that extracts labels or annotations as attributes.

@@ -21,8 +21,11 @@ type podInfo struct {
 	node       string
 	replicaSet string // name of its replica set
 	usesHostIP bool   // its address is shared with the node and other pods
+	hasEnded   bool   // it still shows its address, which another pod may have by now
 	deletedAt  time.Time
 }
+
+func (p *podInfo) isRunning() bool { return !p.hasEnded && p.deletedAt.IsZero() }
 
 type containerInfo struct {
 	name, id   string
@@ -37,6 +40,10 @@ const (
 
 // includesPod reports whether data may be attributed to p.
 func (w *Wanted) includesPod(p *corev1.Pod) bool {
+	if w.Isolation.Restricts(p.Namespace) {
+		return true // its name or an annotation would otherwise remove its namespace
+	}
+
 	for _, pattern := range w.Exclude {
 		if pattern.MatchString(p.Name) {
 			return false
@@ -52,6 +59,7 @@ func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 		namespace:  p.Namespace,
 		node:       p.Spec.NodeName,
 		usesHostIP: p.Status.PodIP == p.Status.HostIP,
+		hasEnded:   p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed,
 	}
 	out.replicaSet = out.all["k8s.replicaset.name"]
 

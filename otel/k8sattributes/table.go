@@ -1,6 +1,7 @@
 package k8sattributes
 
 import (
+	"maps"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ type Table struct {
 	pods      map[types.UID]*podInfo
 	byKey     map[string]*podInfo          // see makeLookupKey
 	related   map[string]map[string]string // attributes of objects other than pods, by objectKey
+	strangers map[string]time.Time         // when each address without a pod was first checked
 	rules     []Usage
 	unmatched Usage // resources that no rule applies to
 }
@@ -39,10 +41,11 @@ func NewTable(w Wanted) *Table {
 	}
 
 	t := &Table{
-		wanted:  w,
-		pods:    map[types.UID]*podInfo{},
-		byKey:   map[string]*podInfo{},
-		related: map[string]map[string]string{},
+		wanted:    w,
+		pods:      map[types.UID]*podInfo{},
+		byKey:     map[string]*podInfo{},
+		related:   map[string]map[string]string{},
+		strangers: map[string]time.Time{},
 	}
 	for _, r := range w.Rules {
 		t.rules = append(t.rules, Usage{Rule: r.String()})
@@ -86,6 +89,12 @@ func (t *Table) listLookupKeys(p *podInfo) (list []string) {
 			list = append(list, makeLookupKey(i, values))
 		}
 	}
+
+	if t.wanted.Isolation.Enabled {
+		for _, ip := range p.sourceValues(Source{Connection: true}) {
+			list = append(list, makeSenderKey(ip))
+		}
+	}
 	return list
 }
 
@@ -125,12 +134,13 @@ func (t *Table) Put(from *corev1.Pod) {
 		return
 	}
 	t.pods[from.UID] = p
+	delete(t.strangers, from.Status.PodIP)
 
 	for _, k := range t.listLookupKeys(p) {
-		// A terminating pod does not take a key from a pod that still exists.
+		// A pod that is terminating or has ended does not take a key from a running one.
 		last := t.byKey[k]
-		isFree := last == nil || !last.deletedAt.IsZero()
-		if isFree || from.DeletionTimestamp == nil {
+		isFree := last == nil || !last.isRunning()
+		if isFree || (from.DeletionTimestamp == nil && !p.hasEnded) {
 			t.byKey[k] = p
 		}
 	}
@@ -146,10 +156,12 @@ func (t *Table) Remove(uid types.UID, now time.Time) {
 	}
 }
 
-// Forget drops the deleted pods whose grace period has expired.
+// Forget drops the deleted pods whose grace period has expired, and old strangers.
 func (t *Table) Forget(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	maps.DeleteFunc(t.strangers, func(_ string, since time.Time) bool { return now.Sub(since) >= strangerExpiry })
 	for uid, p := range t.pods {
 		if !p.deletedAt.IsZero() && now.Sub(p.deletedAt) >= t.wanted.Grace {
 			t.dropLocked(uid)
@@ -192,6 +204,9 @@ func (t *Table) PutAround(kind, name string, attributes map[string]string) {
 func (t *Table) Annotate(resource pcommon.Map, sender netip.Addr) {
 	t.mu.RLock()
 	p, rule, example := t.findLocked(resource, sender)
+	if t.wanted.Isolation.Enabled {
+		p = t.restrictLocked(resource, sender, p)
+	}
 	if p != nil {
 		t.addLocked(resource, p)
 	}

@@ -12,8 +12,10 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/components/adapter"
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kubepods"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -36,6 +38,8 @@ type podLogsArguments struct {
 	Namespaces kubernetes.Selector `alloy:"namespace_selector,block,optional"` // namespaces to search for PodLogs
 	Node       nodeFilter          `alloy:"node_filter,block,optional"`
 	Clustering *podsClustering     `alloy:"clustering,block,optional"`
+
+	Isolation args.Isolation `alloy:",squash"`
 
 	// FromEnd skips the lines that a container wrote before it was first discovered.
 	FromEnd bool `alloy:"tail_from_end,attr,optional"`
@@ -147,6 +151,7 @@ func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
 		Objects:    objects.String(),
 		Namespaces: namespaces,
 		Node:       l.args.Node.nodeName(),
+		Isolation:  kube.Isolation(l.args.Isolation),
 		Log:        l.env.Log,
 		Publish: func(list []telemetry.Labels) {
 			l.updateMu.Lock()
