@@ -21,9 +21,12 @@ largeCluster:
 # Limits annotated pods, monitors, pod logs and events to these namespaces, which must
 # exist. Empty: all.
 namespaces: []
-# Drops the series, lines and events whose label namespace is one of these. Their annotated
-# pods are not scraped, and their logs are not read.
+# Drops the series, lines and events whose label namespace is one of these, and the OTLP of
+# their pods. Their annotated pods are not scraped, and their logs are not read.
 excludeNamespaces: []
+# Namespaces whose pods and monitors may describe other namespaces, as your own kube-state-metrics
+# does. kube-system and the release's namespace always may.
+trustedNamespaces: []
 
 # Labels for all series and log lines, such as {cluster: eu-1}.
 externalLabels: {}
@@ -54,10 +57,11 @@ metrics:
   # Regular expressions for whole metric names. An empty keep keeps all.
   keep: []
   drop: []
+  # namespace: the tenant of a series is the namespace of its source, and monitors reach only
+  # the pods of their own. Series without a namespace go to tenant.
+  tenantLabel: ""
   # Relabel rules, such as {action: labeldrop, regex: uid}.
   rules: []
-  # The label that names the tenant of a series, such as namespace. Without it, tenant applies.
-  tenantLabel: ""
   # The rules of prometheus.aggregate, and optionally its interval and delay.
   aggregation:
     rules: []
@@ -134,7 +138,7 @@ metrics:
     enabled: true
     jobName: "" # kubernetes-pods
   # The endpoints of Services with the same annotations. Each divvy pod then watches all Services
-  # and their endpoints, and with attachPodLabels all pods.
+  # and their endpoints, and with attachPodLabels or tenantLabel all pods.
   annotatedServices:
     enabled: auto # on with a preset
     jobName: "" # kubernetes-service-endpoints
@@ -174,11 +178,12 @@ logs:
 
   # Labels of pods to add to their lines. app.kubernetes.io/name becomes app_kubernetes_io_name.
   attachPodLabels: []
+  # As in metrics.
+  tenantLabel: ""
   # Stages of loki.process for the lines of all parts, such as {drop: {expression: DEBUG}}.
   stages: []
   # As in metrics, after the stages.
   rules: []
-  tenantLabel: ""
   forwardTo: ""
 
   pods:
@@ -213,7 +218,7 @@ traces:
 otlp:
   enabled: true
   # Adds the namespace, pod and workload of the sender. A divvy pod watches all pods once it has
-  # received OTLP.
+  # received OTLP. A tenantLabel turns this on.
   podMetadata: true
   # In a DaemonSet, senders reach only the divvy pod of their host, which then watches only
   # the pods there. They must retry while that pod is replaced.

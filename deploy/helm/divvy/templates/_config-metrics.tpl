@@ -171,6 +171,9 @@ discovery.relabel "annotated_pods" {
 	{{- include "divvy.config.exporterJobs" . }}
 
 	{{ include "divvy.config.podIdentity" . }}
+	{{- if or .Values.preset .Values.metrics.tenantLabel }}
+	{{- include "divvy.config.enforceNamespace" . }}
+	{{- end }}
 }
 
 {{- /* An upgrade from version 0.4.0 with its values must not remove series. */}}
@@ -222,6 +225,10 @@ prometheus.operator.{{ $kind }} "all" {
 	{{- if and (eq $kind "podmonitors") $.Parts.shareDiscovery }}
 
 	share_discovery = true
+	{{- end }}
+	{{- if $.Values.metrics.tenantLabel }}
+
+	{{ include "divvy.config.isolation" $ }}
 	{{- end }}
 	{{- if ne $kind "probes" }}
 	{{- include "divvy.config.dropCovered" $ }}

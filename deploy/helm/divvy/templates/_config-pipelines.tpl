@@ -67,11 +67,14 @@ loki.relabel.all_logs.receiver
 {{- with (index . 0).Values.excludeNamespaces -}}
 {{ include "divvy.config.ruleBlock" (dict "action" "drop" "source_labels" (list "namespace") "regex" (join "|" .)) }}
 {{- end -}}
+{{- if and $signal.tenantLabel (not $signal.stages) -}}
+{{ include "divvy.config.setTenant" . }}
+{{- end -}}
 {{- range $signal.rules -}}
 {{ include "divvy.config.ruleBlock" . }}
 {{- end -}}
-{{- with $signal.tenantLabel -}}
-{{ include "divvy.config.ruleBlock" (dict "source_labels" (list .) "regex" "(.+)" "target_label" "__tenant_id__") }}
+{{- if $signal.tenantLabel -}}
+{{ include "divvy.config.restoreTenant" $signal.rules }}
 {{- end -}}
 {{- end -}}
 
@@ -136,10 +139,14 @@ prometheus.aggregate "reduce_{{ .interval }}" {
 
 {{- define "divvy.config.logsSteps" -}}
 {{- if .Values.logs.url }}
-{{- with .Values.logs.stages }}
+{{- with $stages := .Values.logs.stages }}
+{{- /* A stage can take the label namespace from the line, so the tenant is set first. */}}
+{{- if $.Values.logs.tenantLabel }}
+{{- $stages = prepend $stages (dict "tenant" (dict "label" "namespace")) }}
+{{- end }}
 loki.process "all_logs" {
 	forward_to = [{{ include "divvy.config.afterStages" $ }}]
-{{ include "divvy.config.body" (list (dict "stages" .) "") }}
+{{ include "divvy.config.body" (list (dict "stages" $stages) "") }}
 }
 {{- end }}
 {{- with include "divvy.config.rules" (list . .Values.logs) }}

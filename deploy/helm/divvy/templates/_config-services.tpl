@@ -18,7 +18,7 @@ discovery.kubernetes "services" {
 	}
 	{{- end }}
 	{{- end }}
-	{{- if not .Values.metrics.attachPodLabels }}
+	{{- if not (or .Values.metrics.attachPodLabels .Values.metrics.tenantLabel) }}
 
 	{{ include "divvy.config.watchNoPods" . }}
 	{{- end }}
@@ -80,6 +80,10 @@ discovery.relabel "annotated_services" {
 		source_labels = ["__meta_kubernetes_service_name"]
 		target_label  = "service"
 	}
+	{{- include "divvy.config.enforceNamespace" . }}
+	{{- if .Values.metrics.tenantLabel }}
+	{{- include "divvy.config.keepOwnPods" . }}
+	{{- end }}
 }
 
 {{- $others := list }}

@@ -7,6 +7,10 @@ of the configuration language. The templates of the parts get the context with P
 {{- $context := dict "Values" .Values "Release" .Release "Files" .Files "Parts" $parts -}}
 {{- $_ := set $context "Endpoints" (include "divvy.endpoints" . | fromJsonArray) -}}
 
+{{- range $signal, $values := pick .Values "metrics" "logs" -}}
+{{- include "divvy.checkTenantLabel" (list $signal $values) -}}
+{{- end -}}
+
 {{- $sections := list -}}
 {{- range list "http" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "agents" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsSteps" "logsSteps" "secretFiles" "metricsWriter" "logsWriter" "tracesWriter" -}}
 {{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}

@@ -64,7 +64,7 @@ logPodLabels: {{ and $podLogs (not (empty $v.logs.attachPodLabels)) }}
 events: {{ and $logs $v.logs.events.enabled }}
 
 otlp: {{ $otlp }}
-podMetadata: {{ and $otlp $v.otlp.podMetadata }}
+podMetadata: {{ and $otlp (or $v.otlp.podMetadata (not (empty (include "divvy.hasTenants" $v)))) }}
 
 signals: {{ toJson $signals }}
 {{- end -}}
