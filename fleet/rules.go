@@ -90,6 +90,7 @@ var rules = map[condition.Code]rule{
 	condition.QueueAbandoned:  {SeverityDelayed, AboutDelivery, runbookAbandoned, nil},
 	condition.WriterBlocked:   {SeverityWarning, AboutComponent, runbookUnhealthy, queueFaults},
 	condition.BacklogLost:     {SeverityLost, AboutDelivery, runbookDeadNode, nil},
+	condition.BacklogRejected: {SeverityWarning, AboutComponent, runbookBacklogRejected, nil},
 	codeDiscards:              {SeverityLost, AboutDelivery, bySignal, queueFaults},
 
 	condition.ConfigRejected:     {SeverityWarning, AboutCluster, runbookLoadFailed, nil},

@@ -29,6 +29,7 @@ const (
 	runbookSlotsMissed      = "runbooks#divvyslotsmissed"
 	runbookStopped          = "runbooks#a-reload-has-stopped-a-pipeline"
 	runbookStorageDamaged   = "runbooks#stored-data-is-damaged"
+	runbookBacklogRejected  = "runbooks#a-peer-rejects-a-backlog"
 	runbookStorageFailing   = "runbooks#state-cannot-be-saved"
 	runbookTargetsDown      = "runbooks#targets-are-down"
 	runbookTenantsFail      = "runbooks#some-tenants-fail"

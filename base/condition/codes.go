@@ -41,6 +41,7 @@ const (
 	QueueAbandoned  Code = "queue-abandoned"
 	DiskFailing     Code = "disk-failing"
 	BacklogLost     Code = "backlog-lost"
+	BacklogRejected Code = "backlog-rejected"
 )
 
 // Codes of the cluster.

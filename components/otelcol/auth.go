@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/store"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -49,6 +50,13 @@ func (e *extension) Update(args any) error {
 	e.last = m
 	e.files = files
 	next.Needs = findClientInfoNeeds(cfg)
+	if e.kind.isInNamespace("auth") {
+		next.Account = describeSection(e.kind.name+" > ", m, account.User)
+		for _, additional := range findExtensions(reflect.ValueOf(args)) {
+			next.Account = append(next.Account, additional.Account...)
+		}
+	}
+
 	e.desired.Set(next)
 	e.env.Export(handlerExports{Handler{next}})
 	return nil

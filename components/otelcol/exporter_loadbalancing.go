@@ -238,6 +238,7 @@ func buildBalancerStoreSettings(m, otlp values, extensions []*runner.Extension) 
 	}
 
 	settings := p.buildStoreSettings()
+	settings.Account = instanceSpec{extensions: extensions, values: otlp}.describeAccount()
 	settings.Batching = cmp.Or(readBatching(otlp), settings.Batching) // the inner one forms the requests
 	return settings
 }

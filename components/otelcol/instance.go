@@ -218,9 +218,8 @@ func (i instanceSpec) describeEndpoint() string {
 	return url
 }
 
-// hashDestination returns the hashes that decide whether one node may send another's data: see
-// writer.Settings. The queue of an exporter follows a changed endpoint, like one with a name.
-func (i instanceSpec) hashDestination() (destination, tenant string) {
+// hashDestination returns the hash by which a peer that runs 0.6.0 compares exporters.
+func (i instanceSpec) hashDestination() string {
 	headers := map[string]string{}
 	all, _ := i.values["headers"].(values)
 	for name, value := range all {
@@ -238,10 +237,7 @@ func (i instanceSpec) hashDestination() (destination, tenant string) {
 		topics = []string{fmt.Sprint(i.values["logs"], i.values["metrics"], i.values["traces"])}
 	}
 
-	url := i.describeEndpoint()
-	destination = writer.HashDestination(url, headers, append(urls, topics...)...)
-	tenant = writer.HashTenant("exporter", url, headers, topics...)
-	return destination, tenant
+	return writer.HashDestination(i.describeEndpoint(), headers, append(urls, topics...)...)
 }
 
 // buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure
@@ -259,7 +255,8 @@ func (i instanceSpec) buildStoreSettings() store.Settings {
 	}
 	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(i.values)...)
 	s.URL = i.describeEndpoint()
-	s.Destination, s.Tenant = i.hashDestination()
+	s.Account = i.describeAccount()
+	s.Destination = i.hashDestination()
 	s.MaxBytes, _ = queue[maxBytes.name].(int64)
 
 	if n, ok := queue["num_consumers"].(int64); ok {

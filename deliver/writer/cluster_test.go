@@ -300,25 +300,6 @@ func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
 	}
 }
 
-func TestBacklogPrefersAPeerWithTheSameURL(t *testing.T) {
-	runFleet(t, func(t *testing.T, f *fleet) {
-		f.startInOutage("a")
-		f.start("b", nil)
-		corrected := f.start("c", nil)
-		corrected.configure(t, testConfig{url: "http://corrected"})
-
-		f.stop("a")
-		if held := corrected.status().Held; len(held) > 0 {
-			t.Errorf("the node with another URL holds %+v", held)
-		}
-
-		f.stop("b")
-		f.setFault(nil)
-		f.wait(time.Minute)
-		f.checkComplete()
-	})
-}
-
 func TestHandoverBeginsWhenTheNodeBeginsToLeave(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.startInOutage("a", "b", "c")

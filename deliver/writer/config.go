@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/queue"
@@ -88,6 +89,14 @@ func (c *Cluster) canHandOver() bool {
 	return c != nil && c.Call != nil && len(c.Peers()) > 0
 }
 
+// getSelf returns c.Self, or "" if c is nil.
+func (c *Cluster) getSelf() string {
+	if c == nil {
+		return ""
+	}
+	return c.Self
+}
+
 // isLeaving reports whether the node has begun to leave the cluster. c may be nil.
 func (c *Cluster) isLeaving() bool { return syncs.IsClosed(c.watchLeaving()) }
 
@@ -113,20 +122,18 @@ type Settings struct {
 	// BatchWait is the longest time for which the records of a tenant wait for a full request.
 	BatchWait time.Duration
 
-	// Destination is equal on two nodes if one may send the other's data: see HashDestination.
-	Destination string
+	// Account decides which nodes may send each other's data.
+	Account account.Account
 
-	// Tenant is set if the queue follows a changed URL: see HashTenant. A node that stops then
-	// hands its backlog to a peer with the same Tenant, if no peer has the same Destination.
-	Tenant string
+	// Destination replaces Account for peers that run 0.6.0: see HashDestination.
+	Destination string
 }
 
-// tenantHeader matches the names of headers that select a tenant.
+// tenantHeader matches the names of headers that select a tenant for 0.6.0.
 var tenantHeader = regexp.MustCompile(`(?i)org|tenant|account|project`)
 
 // HashDestination computes a Settings.Destination from the URL, the headers that select a tenant,
-// and other names of the tenant. Secrets are excluded, so that a backlog can move to a node with a
-// new password.
+// and other names of the tenant. The result must be that of 0.6.0.
 func HashDestination(url string, headers map[string]string, tenant ...string) string {
 	parts := append([]string{deliver.Place{URL: url}.Redacted()}, tenant...)
 	if u, err := neturl.Parse(url); err == nil && u.User != nil {
@@ -140,20 +147,6 @@ func HashDestination(url string, headers map[string]string, tenant ...string) st
 	}
 
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
-}
-
-// HashTenant computes a Settings.Tenant. It is like HashDestination without the address, and empty
-// for an endpoint without a name.
-func HashTenant(name, url string, headers map[string]string, tenant ...string) string {
-	if name == "" {
-		return ""
-	}
-
-	user := ""
-	if u, err := neturl.Parse(url); err == nil {
-		user = u.User.Username()
-	}
-	return HashDestination("", headers, append([]string{user}, tenant...)...)
 }
 
 // FindUsername returns the basic authentication username, which some services use as the tenant.

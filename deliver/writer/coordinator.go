@@ -434,6 +434,16 @@ func (c *coordinator) rankSuccessors() []string {
 	return c.tracker.RankSuccessors(c.set.cfg.Cluster.Peers())
 }
 
+// listSilent returns the backlogs of the peers that have stopped reporting them. c may be nil.
+func (c *coordinator) listSilent(now time.Time) []order.Backlog {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tracker.ListSilent(now)
+}
+
 // sendFinalMessage announces the remaining backlog to the peers after delivery has stopped.
 func (c *coordinator) sendFinalMessage() {
 	if c == nil || !c.queue.isReady() {

@@ -29,7 +29,7 @@
 // KEY is the endpoint's name, or else a hash of its URL. An endpoint that gets a name renames its files.
 //
 // At shutdown an Endpoint drains its queues and hands the rest to a peer. It does the same
-// continuously while only its peers reach the receiver.
+// continuously while only its peers reach the receiver. Package account decides which peers qualify.
 //
 // A queueSet coordinates these parts, each of which owns its state:
 //

@@ -135,6 +135,9 @@ func (e *Endpoint) Configure(s Settings) {
 	old := e.settings.Swap(&s)
 	e.quota.disk.SetLimit(s.Place.MaxBytes)
 
+	for _, qs := range e.sets {
+		qs.route.clearFault()
+	}
 	for _, r := range e.listRunners() {
 		r.Configure(s.Delivery)
 		if old.Place.URL != s.Place.URL {

@@ -16,11 +16,13 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/queue"
@@ -47,6 +49,7 @@ type fleet struct {
 	slowness     atomic.Int64  // nanoseconds that are added to each request
 	peerLists    atomic.Int64  // calls of Cluster.Peers; each plan makes one
 	afterCall    func()        // may be nil
+	isOld        bool          // requests lose the fields that 0.6.0 lacks
 	starved      []string      // see order.Local.Starved
 
 	// trouble returns a further delay and the response of a request with data. It may be nil.
@@ -67,6 +70,7 @@ type node struct {
 	*Set[testConfig, *testSignal]
 	name    string
 	disk    *vfs.Mem
+	ledger  *accounting.Ledger
 	stop    func()
 	leaving chan struct{}
 	dead    bool // its requests and messages are lost; guarded by fleet.mu
@@ -132,6 +136,10 @@ func (f *fleet) connect(n *node) *Cluster {
 			if to == nil || len(request) > 1<<20 {
 				return errors.New("the request is lost")
 			}
+			if h, fragment, _ := decodeRequest(request); f.isOld {
+				h.Account = nil
+				request = encodeRequest(h, fragment)
+			}
 			err := to.ReceiveBacklog(ctx, request)
 			if f.afterCall != nil {
 				f.afterCall()
@@ -150,19 +158,19 @@ func (f *fleet) start(name string, disk *vfs.Mem) *node {
 	if disk == nil {
 		disk = vfs.NewMem()
 	}
-	n := &node{name: name, disk: disk, leaving: make(chan struct{})}
+	n := &node{name: name, disk: disk, ledger: accounting.NewLedger(), leaving: make(chan struct{})}
 	settingsOf := func(c testConfig) Settings {
 		return Settings{
 			Place: deliver.Place{Name: "out", URL: c.url, MaxBytes: c.maxBytes}, HTTP: &httpsend.Config{URL: c.url},
 			Delivery: deliver.Settings{Capacity: 100, MaxItems: 20, MinBackoff: 50 * time.Millisecond, MaxBackoff: f.maxBackoff},
 			Order:    order.ForSamples(time.Hour), Destination: HashDestination(c.url, nil),
-			Tenant: HashTenant("out", c.url, nil),
+			Account: account.DescribeURL("url", c.url),
 		}
 	}
 	n.Set = NewSet(Config{Dir: "data", FS: disk, Items: "samples", Drain: 30 * time.Second, Cluster: f.connect(n)}, settingsOf,
 		func(e *Endpoint, _ testConfig) *testSignal { return &testSignal{Endpoint: e, fleet: f, node: n} })
 	n.configure(f.t, testConfig{url: "http://receiver"})
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(accounting.NewContext(context.Background(), n.ledger))
 	var running sync.WaitGroup
 	running.Go(func() { n.Run(ctx) })
 	n.stop = func() { cancel(); running.Wait() }

@@ -87,12 +87,16 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 
 	// A repeated request waits here for the result of the first.
 	s := qs.inbox.findStream(h.Stream)
-	switch {
-	case s != nil && s.hasStored(h.Batch):
-		// This case comes first. After a rejection, the sender would give the stored batch to a second peer.
+
+	// This comes first. After a rejection, the sender would give the stored batch to a second peer.
+	if s != nil && s.hasStored(h.Batch) {
 		return nil // the response was lost
-	case !qs.accepts(h):
-		return fmt.Errorf("the endpoint %.100q has a different URL or tenant", h.Queue)
+	}
+	if err := qs.checkAccount(h); err != nil {
+		return err
+	}
+
+	switch {
 	case qs.stopping.Load(), qs.cfg.Cluster.isLeaving():
 		return errors.New("this node is stopping too")
 	case qs.quota.disk.Free() < int64(h.Total)+1 || qs.main.Stats().Degraded != nil:
@@ -103,13 +107,6 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 		return nil
 	}
 	return qs.inbox.receiveFragment(ctx, h, fragment)
-}
-
-// accepts reports whether the records of a stream may be sent to the receiver of qs.
-func (qs *queueSet) accepts(h header) bool {
-	s := qs.settings.Load()
-	hasSameTenant := h.Tenant != "" && h.Tenant == qs.qualify(s.Tenant)
-	return h.Destination == qs.qualify(s.Destination) || hasSameTenant
 }
 
 // findStream returns the stream with the given name, or nil.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
@@ -36,7 +37,8 @@ const (
 type handover struct {
 	set     *queueSet
 	resumes map[*queueRunner]func() // of the suspended queues
-	tenant  string                  // for the headers; empty while only peers with the same URL qualify
+
+	seeksCorrection bool // offers name the fault of this node's settings, so that peers with other ones qualify
 
 	mu        sync.Mutex                       // guards the fields below during exportAll
 	successor string                           // the peer that most recently stored records
@@ -119,20 +121,34 @@ func (qs *queueSet) handOverAll(h *handover) bool {
 	return err == nil
 }
 
-// exportToAny moves the records of queues to any peer. It prefers those with the same URL.
+// exportToAny moves the records of queues to any peer.
 func (h *handover) exportToAny(queues []*queueRunner) error {
 	qs := h.set
 	ctx, cancel := context.WithTimeout(qs.drainCtx, qs.cfg.Cluster.HandoverTimeout)
 	defer cancel()
 
-	err := h.exportAll(ctx, slices.Clone(queues), qs.main.coordinator.rankSuccessors())
+	return h.exportOrCorrect(ctx, queues, qs.main.coordinator.rankSuccessors())
+}
 
-	// A peer with another URL qualifies only now. It may have the corrected URL of the same endpoint.
-	if tenant := qs.settings.Load().Tenant; err != nil && h.tenant != tenant {
-		h.tenant = tenant
-		err = h.exportAll(ctx, queues, qs.main.coordinator.rankSuccessors())
+// exportOrCorrect is like exportAll. If that fails and the settings of this node are wrong, it tries again
+// for a peer that has corrected them.
+func (h *handover) exportOrCorrect(ctx context.Context, queues []*queueRunner, successors []string) error {
+	err := h.exportAll(ctx, slices.Clone(queues), successors)
+	if err == nil || h.seeksCorrection {
+		return err
 	}
-	return err
+
+	// The queues may have sent nothing, and the failures of single tenants say nothing about the endpoint.
+	route := &h.set.route
+	if c, _ := route.loadContact(); !c.Failed.After(c.Accepted) && c.ProbeFailures == 0 {
+		route.sendProbe(ctx, h.set.probe)
+	}
+	if route.loadFault() == account.NoFault {
+		return err
+	}
+
+	h.seeksCorrection = true
+	return h.exportAll(ctx, queues, successors)
 }
 
 // suspendQueues stops the delivery of queues until resumeQueues is called.
@@ -255,13 +271,11 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
 	qs := h.set
 	s := &outgoingStream{
-		successor:   successor,
-		Queue:       qs.qualify(qs.key),
-		Destination: qs.qualify(qs.settings.Load().Destination),
-		Tenant:      qs.qualify(h.tenant),
-		Stream:      (prefix + rand.Text())[:streamIDLength],
-		Origin:      qs.cfg.Cluster.Self,
-		Tried:       max(1, r.SentUpTo()),
+		successor: successor,
+		Queue:     qs.qualify(qs.key),
+		Stream:    (prefix + rand.Text())[:streamIDLength],
+		Origin:    qs.cfg.Cluster.Self,
+		Tried:     max(1, r.SentUpTo()),
 	}
 	if r.role == guestRole {
 		s.Origin = r.label
@@ -319,8 +333,18 @@ func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
+	qs := h.set
+	fault := account.NoFault
+	if h.seeksCorrection {
+		fault = qs.route.loadFault()
+	}
+
+	// A stream may outlast a reload, so each request has the current settings.
+	settings := qs.settings.Load()
+	s.Account = settings.Account.BuildOffer(qs.cfg.Cluster.Self, s.Stream, fault)
+	s.Destination = qs.qualify(settings.Destination)
 	s.Sent = time.Now().UnixMilli()
-	return h.set.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
+	return qs.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
 }
 
 func countItems(recs []queue.Record) (n int64) {

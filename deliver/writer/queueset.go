@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -41,6 +42,7 @@ type queueSet struct {
 	stamper    stamper
 	route      route
 	inbox      inbox
+	conflicts  conflicts
 	bundler    bundler
 	handover   *handover // begun while the node was leaving; may be nil
 }
@@ -56,6 +58,7 @@ func newQueueSet(shared *sharedState, prefix string, cfg deliver.Config, probe f
 		stamper:     stamper{cluster: shared.cfg.Cluster, settings: &shared.settings},
 		route:       route{relayWanted: make(chan struct{}, 1)},
 		bundler:     bundler{cluster: shared.cfg.Cluster},
+		conflicts:   conflicts{byNode: map[string]condition.Condition{}},
 		quarantine:  quarantineState{pausedUntil: map[string]time.Time{}},
 	}
 	qs.require = sync.OnceFunc(func() { close(qs.required) })
@@ -159,6 +162,7 @@ func (qs *queueSet) removeIdleState(now time.Time) {
 	qs.inbox.expireStreams(now)
 	qs.tenants.expire(now)
 	qs.quarantine.expire(now)
+	qs.renewConflicts(now)
 }
 
 // appendRecords implements Endpoint.Append.

@@ -94,7 +94,7 @@ func (qs *queueSet) relayRecords(ctx context.Context) error {
 			return nil
 		}
 
-		if err := h.exportAll(ctx, qs.listRunnersOf(mainRole, guestRole, tenantRole), successors); err != nil {
+		if err := h.exportOrCorrect(ctx, qs.listRunnersOf(mainRole, guestRole, tenantRole), successors); err != nil {
 			return err
 		}
 		if h.successor != via {

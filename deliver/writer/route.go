@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/order"
 )
 
@@ -21,8 +22,9 @@ type route struct {
 	mu              sync.Mutex
 	contact         order.Contact
 	accepted        acceptedRequest
-	repeatDebt      int       // see repeatCost
-	unanswered      time.Time // start of the latest request of a side queue that got no response
+	fault           account.Fault // of the latest response
+	repeatDebt      int           // see repeatCost
+	unanswered      time.Time     // start of the latest request of a side queue that got no response
 	probing         bool
 	quietUntil      time.Time // the end of the latest Retry-After, which also applies to probes
 	probeError      string    // of the latest failed probe
@@ -44,6 +46,8 @@ func (r *route) recordResult(a deliver.Answer, start time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	r.recordFaultLocked(a)
+
 	isAccepted := a.Outcome == deliver.Taken || a.Outcome == deliver.Stored
 	if isAccepted && !start.Before(r.accepted.start) {
 		r.accepted = acceptedRequest{start: start, latency: time.Since(start)}
@@ -60,6 +64,25 @@ func (r *route) recordResult(a deliver.Answer, start time.Time) {
 		r.contact.RecordAccepted(time.Now())
 		r.quietUntil = time.Time{}
 	}
+}
+
+// recordFaultLocked records what a response shows about the settings. The caller must hold mu.
+func (r *route) recordFaultLocked(a deliver.Answer) {
+	hasWorked := !r.contact.Accepted.IsZero() || !r.contact.ProbeOK.IsZero()
+	r.fault = account.FindFault(a, hasWorked)
+}
+
+func (r *route) loadFault() account.Fault {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fault
+}
+
+// clearFault forgets the fault of settings that have been replaced.
+func (r *route) clearFault() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.fault = account.NoFault
 }
 
 func (r *route) loadAccepted() acceptedRequest {
@@ -121,6 +144,7 @@ func (r *route) sendProbe(ctx context.Context, probe func(context.Context) deliv
 		r.quietUntil = time.Now().Add(a.RetryAfter)
 	}
 
+	r.recordFaultLocked(a)
 	result := classifyProbe(a)
 	r.contact.RecordProbe(result, start, time.Now())
 	if result == order.ProbeUnknown {

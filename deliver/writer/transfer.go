@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
@@ -38,16 +39,17 @@ const (
 
 // A header describes one fragment.
 type header struct {
-	Queue       string `json:"queue"`            // the endpoint's key
-	Destination string `json:"destination"`      // see Settings
-	Tenant      string `json:"tenant,omitempty"` // see Settings; empty: Destination must be equal
-	Stream      string `json:"stream"`           // random capital letters and digits
-	Origin      string `json:"origin"`           // the node that has collected the records
-	Sent        int64  `json:"sent"`             // Unix ms
-	Batch       int    `json:"batch"`            // counts from 1
-	Offset      int    `json:"offset"`           // of the fragment in the batch
-	Total       int    `json:"total"`            // bytes of the batch
-	Tried       int64  `json:"tried,omitempty"`  // see deliver.Endpoint.SentUpTo; 0: unknown
+	Queue       string `json:"queue"`           // the endpoint's key
+	Destination string `json:"destination"`     // for 0.6.0: see Settings
+	Stream      string `json:"stream"`          // random capital letters and digits
+	Origin      string `json:"origin"`          // the node that has collected the records
+	Sent        int64  `json:"sent"`            // Unix ms
+	Batch       int    `json:"batch"`           // counts from 1
+	Offset      int    `json:"offset"`          // of the fragment in the batch
+	Total       int    `json:"total"`           // bytes of the batch
+	Tried       int64  `json:"tried,omitempty"` // see deliver.Endpoint.SentUpTo; 0: unknown
+
+	Account *account.Offer `json:"account,omitempty"` // salted with Stream; nil: the sender runs 0.6.0
 }
 
 var errTruncated = errors.New("it is truncated")

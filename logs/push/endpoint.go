@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/queue"
@@ -43,6 +44,7 @@ type endpoint struct {
 // buildSettings returns the settings of the shared writer for c.
 func buildSettings(c Endpoint) writer.Settings {
 	items := toItems(c.BatchBytes)
+	tenant := account.Setting{Name: "tenant_id", Class: account.Tenant, Value: c.Tenant}
 	return writer.Settings{
 		Place: c.toPlace(),
 		Delivery: deliver.Settings{
@@ -62,7 +64,7 @@ func buildSettings(c Endpoint) writer.Settings {
 		BatchWait:   c.BatchWait,
 		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
-		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
+		Account:     append(account.DescribeHTTP(c.URL, c.Headers, c.HTTP), tenant),
 
 		StoresRepeats: strings.Contains(c.URL, "/insert/loki/"), // the route of VictoriaLogs
 	}

@@ -105,7 +105,7 @@ func buildSettings(c Endpoint) writer.Settings {
 		BatchWait:   q.BatchDeadline,
 		Order:       order.ForSamples(c.Window),
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
-		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, writer.FindUsername(c.HTTP)),
+		Account:     c.describeAccount(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"go.opentelemetry.io/collector/component"
 
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/instrument"
 	"github.com/divvy-collector/divvy/otel/store"
@@ -18,6 +19,8 @@ import (
 type Extension struct {
 	ID    component.ID
 	Needs store.Needs // the sender metadata that exporters with this extension require
+
+	Account account.Account // that exporters with this extension send their data for
 
 	instance instance
 	started  chan struct{}

@@ -122,8 +122,8 @@ func (q *signalQueue) buildSettings(from Settings) writer.Settings {
 			MinBackoff: from.MinBackoff,
 			MaxBackoff: from.MaxBackoff,
 		},
-		Destination: cmp.Or(from.Destination, writer.HashDestination(url, nil)),
-		Tenant:      from.Tenant,
+		Account:     from.Account,
+		Destination: from.Destination,
 	}
 
 	switch {

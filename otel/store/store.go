@@ -15,6 +15,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -41,12 +42,12 @@ type Config struct {
 type Settings struct {
 	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
-	Needs                  Needs    // the metadata of senders that is stored
-	MaxBytes               int64    // limit of all queues together on disk; 0: 10 GiB
-	URL                    string   // replaces Config.URL
-	Destination            string   // equal on nodes that may send each other's data; empty: the URL decides
-	Tenant                 string   // equal on nodes that may take over a backlog at shutdown; empty: Destination decides
-	Batching               Batching // of sending_queue > batch; takes precedence over the Batch of a request
+	Needs                  Needs           // the metadata of senders that is stored
+	MaxBytes               int64           // limit of all queues together on disk; 0: 10 GiB
+	URL                    string          // replaces Config.URL
+	Account                account.Account // decides which nodes may send each other's data
+	Destination            string          // replaces Account for peers that run 0.6.0
+	Batching               Batching        // of sending_queue > batch; takes precedence over the Batch of a request
 }
 
 // sharedState is the state that all queues of a Store use.

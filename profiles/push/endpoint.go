@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/deliver/writer"
@@ -51,7 +52,7 @@ func buildSettings(c Endpoint) writer.Settings {
 			HTTP:    c.HTTP,
 		},
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
-		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, writer.FindUsername(c.HTTP)),
+		Account:     account.DescribeHTTP(c.URL, c.Headers, c.HTTP),
 	}
 }
 

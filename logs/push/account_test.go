@@ -1,0 +1,20 @@
+package push
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/divvy-collector/divvy/deliver/account"
+)
+
+func TestAccountHasTheTenantAndTheHeaders(t *testing.T) {
+	offer := func(tenant string) *account.Offer {
+		e := Endpoint{URL: "http://r", Tenant: tenant, Headers: map[string]string{"X-Dataset": tenant}}
+		return buildSettings(e).Account.BuildOffer(tenant, "salt", account.NoFault)
+	}
+
+	const want = "tenant_id, the header X-Dataset"
+	if got := strings.Join(offer("shop").ListConflicts(offer("bank")), ", "); got != want {
+		t.Errorf("got the conflicts %q; want %q", got, want)
+	}
+}
