@@ -32,6 +32,7 @@ type Method struct {
 
 // describeService returns the service of a method. It is declared as a stream, whose handler runs
 // before the message is read: a unary handler would get it already buffered and decompressed.
+// Without ServerStreams, gRPC would skip the interceptors that authenticate and describe the sender.
 func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) *grpc.ServiceDesc {
 	serve := func(stream grpc.ServerStream) error {
 		body, err := s.receiveMessage(stream, cmp.Or(maxBytes, defaultMaxMessageBytes))
@@ -68,7 +69,7 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 	service, method, _ := strings.Cut(m.Name[1:], "/")
 	return &grpc.ServiceDesc{
 		ServiceName: service,
-		Streams:     []grpc.StreamDesc{{StreamName: method, Handler: handle}},
+		Streams:     []grpc.StreamDesc{{StreamName: method, Handler: handle, ServerStreams: true}},
 	}
 }
 
