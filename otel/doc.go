@@ -13,6 +13,9 @@
 // The Gate and the Outlet also count the items of a component, and show them for live debugging.
 // Its [Role] explains the difference between the two counts.
 //
+// An [Origin] is the metadata of a sender that exporters need, such as its tenant. It passes in the
+// context of a request, and a component that holds data restores it.
+//
 // Invariant: a component receives no data before it has started, or once it is stopping. Early
 // calls wait at the Gate.
 package otel

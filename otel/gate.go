@@ -25,7 +25,9 @@ type Gate struct {
 	counter    inputCounter
 	input      *inputSwitch
 
-	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Gate comparable
+	// These may be nil. Pointers keep Gate comparable.
+	findAccumulators *func() []Accumulator
+	findNeeds        *func(wire.Signal) Needs
 }
 
 // NewGate returns a Gate that is not open yet.

@@ -19,9 +19,10 @@ func Receiver(name string, newFactory func() receiver.Factory) kinds.Kind {
 }
 
 // Processor returns the component type otelcol.processor.NAME, for divvy.Main. Its arguments are the
-// settings of the Collector's processor, and the block output.
+// settings of the Collector's processor, and the block output. It may hold data, so it has an instance
+// for each tenant whose headers an exporter forwards.
 func Processor(name string, newFactory func() processor.Factory) kinds.Kind {
-	k := &kind{name: "otelcol.processor." + name, factory: adaptFactory(newFactory), isAdded: true}
+	k := &kind{name: "otelcol.processor." + name, factory: adaptFactory(newFactory), isAdded: true, holdsData: true}
 
 	described := k.toComponentKind()
 	described.Signals = listSupportedSignals(newFactory())

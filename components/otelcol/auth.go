@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/deliver/account"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/runner"
-	"github.com/divvy-collector/divvy/otel/store"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -64,7 +64,7 @@ func (e *extension) Update(args any) error {
 
 // findClientInfoNeeds returns the headers and auth attributes of incoming requests that an
 // extension reads.
-func findClientInfoNeeds(cfg component.Config) (needs store.Needs) {
+func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
 	setter, ok := cfg.(*headerssetterextension.Config)
 	if !ok {
 		return needs

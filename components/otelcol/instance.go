@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/collector/component"
+
 	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/components/adapter"
@@ -18,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/store"
+	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -78,10 +81,15 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 	if k.delegatesDeltas {
 		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
 	}
+
 	var s *tailSampler
-	if k.isTailSampler {
+	var tenantFactory func(otel.Origin) component.Factory
+	switch {
+	case k.isTailSampler:
 		s = newTailSampler(env, i)
-		factory = s.state.NewFactory
+		tenantFactory = s.newFactory
+	case k.holdsData:
+		tenantFactory = func(otel.Origin) component.Factory { return factory() }
 	}
 
 	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
@@ -95,7 +103,10 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 		Detail:   metrics != nil && !metrics.LowCardinality,
 		Stored:   k.hasQueue,
 		Memory:   env.Memory,
+
+		TenantFactory: tenantFactory,
 	}, blueprint)
+	i.runner.Gate().SetNeeds(i.findNeeds)
 	i.runner.Gate().ReportTo(env.Supervisor)
 	if k.preservesDeltas {
 		i.runner.Gate().SetAccumulators(i.outlet.FindAccumulators)
@@ -125,6 +136,14 @@ func (k *kind) findRole() otel.Role {
 		return otel.Converts
 	}
 	return otel.Filters
+}
+
+// findNeeds returns the Needs of the exporters that the input of a signal reaches.
+func (i *instance) findNeeds(s wire.Signal) otel.Needs {
+	if i.kind.holdsData || i.kind.isInNamespace("connector") {
+		return i.outlet.FindAllNeeds()
+	}
+	return i.outlet.FindNeeds(s)
 }
 
 func (i *instance) setHealth(err error) {

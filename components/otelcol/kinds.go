@@ -50,6 +50,7 @@ type kind struct {
 	factory       func() component.Factory
 	compiles      bool               // parses expressions on creation, so validation must create it
 	hasQueue      bool               // a store.Store replaces the upstream queue
+	holdsData     bool               // keeps data or state across requests, so each tenant has its own instance
 	isTailSampler bool               // keeps spans in memory for long, so a store.Journal precedes it
 	isBalancer    bool               // is implemented by balancer: see balancerConfig
 	check         func(values) error // finds errors that upstream misses; may be nil
@@ -80,14 +81,15 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.auth.oauth2", factory: adaptFactory(newOAuth2Factory)},
 		{name: "otelcol.auth.sigv4", factory: adaptFactory(newSigV4Factory)},
 		{name: "otelcol.connector.count", factory: adaptFactory(countconnector.NewFactory), adjust: rewriteOTTL},
-		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory)},
+		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory), holdsData: true},
 		{
-			name:    "otelcol.connector.servicegraph",
-			factory: adaptFactory(memorylimit.ServiceGraph),
-			adjust:  keepServiceGraphDefaults,
+			name:      "otelcol.connector.servicegraph",
+			factory:   adaptFactory(memorylimit.ServiceGraph),
+			adjust:    keepServiceGraphDefaults,
+			holdsData: true,
 		},
 		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
-		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory)},
+		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory), holdsData: true},
 		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
 		{name: "otelcol.exporter.file", factory: func() component.Factory { return exporters.File(openedFiles) }},
 		{
@@ -107,8 +109,8 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.exporter.zipkin", factory: exporters.Zipkin, hasQueue: true},
 		{name: "otelcol.processor.attributes", factory: adaptFactory(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
-		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta, compiles: true},
-		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true},
+		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta, compiles: true, holdsData: true},
+		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true, holdsData: true},
 		{
 			name:     "otelcol.processor.filter",
 			factory:  statements.NewFilterFactory,
@@ -117,9 +119,9 @@ func listCollectorKinds() []*kind {
 			traits:   kinds.HasStatements,
 		},
 		{name: "otelcol.processor.groupbyattrs", factory: adaptFactory(memorylimit.GroupByAttributes)},
-		{name: "otelcol.processor.interval", factory: newInterval},
+		{name: "otelcol.processor.interval", factory: newInterval, holdsData: true},
 		{name: "otelcol.processor.memory_limiter", factory: adaptFactory(memorylimiterprocessor.NewFactory)},
-		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime},
+		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime, holdsData: true},
 		{
 			name:     "otelcol.processor.probabilistic_sampler",
 			factory:  adaptFactory(probabilisticsamplerprocessor.NewFactory),
@@ -133,6 +135,7 @@ func listCollectorKinds() []*kind {
 			name:          "otelcol.processor.tail_sampling",
 			factory:       adaptFactory(tailsamplingprocessor.NewFactory),
 			compiles:      true,
+			holdsData:     true,
 			isTailSampler: true,
 			adjust:        rewriteOTTL,
 			check:         checkPolicies,

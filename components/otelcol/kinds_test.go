@@ -153,7 +153,7 @@ func TestExportersAuthenticate(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBackend(t)
 			startNode(t, t.TempDir(), b.buildConfig("processor.batch", "auth = otelcol.auth."+kind+".x.handler",
-				fmt.Sprintf(`otelcol.auth.%s "x" { %s }; otelcol.processor.batch "x" { metadata_keys = ["user-agent"]; output { traces = OUT } }`, kind, arguments)))
+				fmt.Sprintf(`otelcol.auth.%s "x" { %s }; otelcol.processor.batch "x" { output { traces = OUT } }`, kind, arguments)))
 			postJSON(t, b.in, "traces", checkoutTrace)
 			b.awaitTexts(want)
 		})

@@ -75,6 +75,7 @@ type hostIndex struct {
 
 func newDiscoveryProcessor(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
 	l := &discoveryProcessor{gate: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
+	l.gate.SetNeeds(l.outlet.FindNeeds)
 	exportInput(env, l.gate, otel.Filters)
 	return l, l.Update(a)
 }

@@ -54,6 +54,7 @@ func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArgument
 		demand:  newPodDemand(),
 	}
 	p.outlet.Set(a.Output.buildTargets())
+	p.gate.SetNeeds(p.outlet.FindNeeds)
 	exportInput(env, p.gate, otel.Filters)
 	return p, nil
 }

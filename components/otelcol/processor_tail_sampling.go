@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/base/accounting"
@@ -21,13 +22,13 @@ import (
 type tailSampler struct {
 	*instance
 	journal *store.Journal
-	state   *tailsampling.Sampler // outlives each processor
+	state   *tailsampling.Tenants // outlives each processor
 }
 
 // newTailSampler returns a tailSampler without a journal. Its transfers use the backlog route.
 func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 	s := &tailSampler{instance: i}
-	s.state = tailsampling.New(tailsampling.Config{
+	s.state = tailsampling.NewTenants(tailsampling.Config{
 		Log:             env.Log,
 		Registry:        env.Registry,
 		Memory:          env.Memory,
@@ -38,6 +39,10 @@ func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 		OnSent:          s.finishTransfer,
 	})
 	return s
+}
+
+func (s *tailSampler) newFactory(o otel.Origin) component.Factory {
+	return s.state.Ensure(o).NewFactory()
 }
 
 // addJournal puts a journal before the runner of the instance.
@@ -52,8 +57,8 @@ func (s *tailSampler) addJournal(env kinds.Env) {
 }
 
 // finishTransfer is called for spans that their owner has stored. They count only on that node.
-func (s *tailSampler) finishTransfer(spans []ptrace.Traces) {
-	s.journal.Cancel(spans)
+func (s *tailSampler) finishTransfer(o otel.Origin, spans []ptrace.Traces) {
+	s.journal.Cancel(o, spans)
 	for _, d := range spans {
 		n := int64(d.SpanCount())
 		s.outlet.Flow.Ledger().Add(accounting.Entry{Unit: accounting.Spans, Held: -n})
@@ -82,7 +87,19 @@ func (s *tailSampler) Update(args any) error {
 
 // ReceiveBacklog accepts the undecided spans or the decisions of another node.
 func (s *tailSampler) ReceiveBacklog(ctx context.Context, request []byte) error {
-	return s.state.Receive(ctx, request, s.journal.Gate().Traces)
+	o, message := otel.CutOrigin(request)
+	ctx = o.Restore(ctx)
+	if s.journal.ExtractOrigin(ctx) != o {
+		return errors.New("the exporters of this node forward other headers, so the spans would lose their tenant")
+	}
+
+	// A request without spans starts the processor of a new tenant, whose limits apply to the message.
+	if o != "" {
+		if err := s.runner.Gate().Traces(ctx, ptrace.NewTraces()); err != nil {
+			return err
+		}
+	}
+	return s.state.Ensure(o).Receive(ctx, message, s.journal.Gate().Traces)
 }
 
 // Run samples until ctx is done. Then it transfers the traces of other nodes, and decides the rest.

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"go.opentelemetry.io/collector/client"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/consumer/consumererror"
@@ -145,15 +144,9 @@ func (b *batcher) filterError(err error) error {
 	return nil
 }
 
-// attachBatch returns the context for data of the given size. Of the sender's metadata it keeps
-// only metadata_keys, as the collector's processor does.
+// attachBatch returns the context for data of the given size. It keeps the sender's metadata
+// regardless of metadata_keys, because a Store joins no data of different origins.
 func (b *batcher) attachBatch(ctx context.Context, items, bytes int) context.Context {
-	headers := map[string][]string{}
-	for _, name := range b.cfg.MetadataKeys {
-		headers[name] = client.FromContext(ctx).Metadata.Get(name)
-	}
-
-	ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(headers)})
 	return store.WithBatch(ctx, b.addToBatch(items, bytes))
 }
 

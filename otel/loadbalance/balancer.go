@@ -30,6 +30,7 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/store"
+	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -103,6 +104,7 @@ func New(cfg Config, s Settings) *Balancer {
 		settings:  s,
 		members:   map[string]*member{},
 	}
+	b.gate.SetNeeds(b.findNeeds)
 	b.collector.balancer.Store(b)
 	cfg.Registry.MustRegister(b.collector)
 	return b
@@ -110,6 +112,12 @@ func New(cfg Config, s Settings) *Balancer {
 
 // Gate returns the Gate that accepts data for the Balancer.
 func (b *Balancer) Gate() *otel.Gate { return b.gate }
+
+func (b *Balancer) findNeeds(wire.Signal) otel.Needs {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.settings.Store.Needs
+}
 
 // Configure replaces the settings.
 func (b *Balancer) Configure(s Settings) {

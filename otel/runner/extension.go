@@ -12,13 +12,12 @@ import (
 	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/instrument"
-	"github.com/divvy-collector/divvy/otel/store"
 )
 
 // An Extension is a component that others refer to by its ID, such as an authenticator.
 type Extension struct {
 	ID    component.ID
-	Needs store.Needs // the sender metadata that exporters with this extension require
+	Needs otel.Needs // the sender metadata that exporters with this extension require
 
 	Account account.Account // that exporters with this extension send their data for
 
@@ -64,7 +63,7 @@ func (e *Extension) waitUntilStarted(ctx context.Context) error {
 }
 
 // NeedsOf returns the combined Needs of extensions.
-func NeedsOf(list []*Extension) (all store.Needs) {
+func NeedsOf(list []*Extension) (all otel.Needs) {
 	all.Defaults = map[string]string{}
 	for _, e := range list {
 		maps.Copy(all.Defaults, e.Needs.Defaults)

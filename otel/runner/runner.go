@@ -28,6 +28,10 @@ type Config struct {
 	Next     *otel.Outlet    // the output of the component
 	Report   func(error)     // receives the component's error, or nil when it is healthy
 	Memory   *memory.Account // the component gets it from its host
+
+	// TenantFactory replaces Factory for a component that holds or merges data, which then has an
+	// instance for each tenant: see tenantSet. It may be nil.
+	TenantFactory func(otel.Origin) component.Factory
 }
 
 // A Blueprint is the replaceable configuration of a component.
@@ -45,6 +49,11 @@ type Runner struct {
 	telemetry  component.TelemetrySettings // set by Run
 	sockets    listener.Sockets
 	hasStarted atomic.Bool
+
+	// These are set if the component has a TenantFactory.
+	tenants *tenantSet
+	origin  otel.Origin   // of the data that this Runner gets
+	restart chan struct{} // signalled to replace the instance; nil unless origin is empty
 }
 
 // New returns a Runner that does not run yet.
@@ -78,6 +87,17 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 	r.telemetry = t
 
+	if r.cfg.TenantFactory != nil {
+		r.tenants = newTenantSet(ctx, r)
+		r.restart = make(chan struct{}, 1)
+		defer r.tenants.running.Wait()
+	}
+	r.runInstances(ctx)
+	return nil
+}
+
+// runInstances runs an instance for each Blueprint in turn, until ctx is done.
+func (r *Runner) runInstances(ctx context.Context) {
 	replacer := newReplacer(ctx, r.cfg.Factory(), &r.sockets, r.cfg.Log)
 	defer replacer.close()
 	defer r.gate.Close()
@@ -108,10 +128,10 @@ func (r *Runner) Run(ctx context.Context) error {
 		select {
 		case <-retryTimer:
 		case <-changed:
+		case <-r.restart:
 		case <-ctx.Done():
 		}
 	}
-	return nil
 }
 
 // startInstance waits for the extensions of b, and then creates and starts its component.
@@ -129,15 +149,25 @@ func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *instanc
 		h.extensions[e.ID] = e.instance.parts[0]
 	}
 
-	f := r.cfg.Factory()
-	inst, err := createInstance(f, instanceSettings{
-		id:        component.NewIDWithName(f.Type(), r.cfg.Name),
-		telemetry: r.telemetry,
-		config:    b.Config,
-		next:      r.cfg.Next.AsInput(),
-	})
+	inst, err := r.newInstance(b)
 	if err != nil {
 		return instance{}, err
 	}
 	return inst, inst.start(context.WithoutCancel(ctx), h)
+}
+
+// newInstance creates the component of b without starting it.
+func (r *Runner) newInstance(b Blueprint) (instance, error) {
+	f := r.cfg.Factory()
+	settings := instanceSettings{
+		id:        component.NewIDWithName(f.Type(), r.cfg.Name),
+		telemetry: r.telemetry,
+		config:    b.Config,
+		next:      r.cfg.Next.AsInput(),
+	}
+
+	if r.tenants != nil {
+		return r.tenants.newInstance(r.origin, settings)
+	}
+	return createInstance(f, settings)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -16,7 +17,7 @@ const (
 )
 
 // selectDir returns the directory of the queue for a signal and an origin.
-func selectDir(signal wire.Signal, o origin) string {
+func selectDir(signal wire.Signal, o otel.Origin) string {
 	switch {
 	case o != "" && signal != wire.Metrics:
 		return signal.String() + "-0"
@@ -55,4 +56,4 @@ func listDirs() []string {
 // backlog, which the receiver would then reject.
 const buckets = 64
 
-func findBucket(o origin) uint64 { return xxhash.Sum64String(string(o)) % buckets }
+func findBucket(o otel.Origin) uint64 { return xxhash.Sum64String(string(o)) % buckets }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -20,7 +21,7 @@ import (
 // others.
 type entry struct {
 	wire.Request
-	origin origin
+	origin otel.Origin
 }
 
 // maxRecord is the size in bytes above which a request is split: half the limit of package queue.
@@ -45,7 +46,7 @@ func decodeEntry(rec queue.Record) (entry, error) {
 		if n < 0 {
 			return e, fmt.Errorf("read the origin of a record: %w", protowire.ParseError(n))
 		}
-		e.origin = origin(text)
+		e.origin = otel.Origin(text)
 		e.Body = rec.Payload[n:]
 	}
 	return e, nil

@@ -15,7 +15,7 @@ func FuzzEntry(f *testing.F) {
 		if err != nil {
 			return
 		}
-		e.origin.restoreContext(t.Context(), nil)
+		e.origin.RestoreForExporter(t.Context(), nil)
 		if again, err := decodeEntry(e.encode(queue.Record{})); err != nil || fmt.Sprint(again) != fmt.Sprint(e) {
 			t.Errorf("%v is read as %v: %v", e, again, err)
 		}

@@ -47,8 +47,7 @@ func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
 		return nil
 	}
 
-	needs := s.settings.Load().Needs
-	o := extractOrigin(ctx, needs.Headers, needs.Attributes)
+	o := s.settings.Load().Needs.ExtractOrigin(ctx)
 	if err := s.ensureQueue(selectDir(r.Signal, o)).appendEntry(ctx, entry{Request: r, origin: o}); err != nil {
 		return err
 	}

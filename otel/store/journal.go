@@ -12,10 +12,11 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // A Journal keeps a copy on disk of the spans that a sampler has in memory. After a crash the next
-// process replays them to its sampler.
+// process replays them to its sampler, with their Origin.
 //
 //	spans ─► queue ─► sampler
 //	          └──► removed after the hold, or when the sampler has stopped
@@ -43,7 +44,9 @@ type Journal struct {
 
 // NewJournal returns a Journal in dir that forwards to the sampler behind next.
 func NewJournal(dir string, log *slog.Logger, next *otel.Gate) *Journal {
-	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, gate: otel.NewGate(next.Name()), next: next}
+	j := &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, gate: otel.NewGate(next.Name()), next: next}
+	j.gate.SetNeeds(next.FindNeeds)
+	return j
 }
 
 // Hold sets the maximum time for which the sampler keeps a span.
@@ -51,6 +54,11 @@ func (j *Journal) Hold(d time.Duration) { j.hold.Store(int64(d)) }
 
 // Gate returns the Gate that accepts spans for the Journal.
 func (j *Journal) Gate() *otel.Gate { return j.gate }
+
+// ExtractOrigin returns the Origin under which the spans of a request are stored and sampled.
+func (j *Journal) ExtractOrigin(ctx context.Context) otel.Origin {
+	return j.next.FindNeeds(wire.Traces).ExtractOrigin(ctx)
+}
 
 // Run accepts spans until ctx is done. Then it calls stopSampler, which must return once the
 // sampler has forwarded all its spans.
@@ -72,7 +80,12 @@ func (j *Journal) Run(ctx context.Context, stopSampler func()) (err error) {
 
 	// The spans of the previous process reach the sampler before new spans.
 	uncancelled := context.WithoutCancel(ctx)
-	q.replay(uncancelled, func(ctx context.Context, d ptrace.Traces) error { return j.appendAndForward(ctx, q, d) })
+	q.replay(uncancelled, func(ctx context.Context, d ptrace.Traces) error {
+		if j.Tracker != nil && d.SpanCount() > 0 {
+			j.Tracker.NoteReplayed(j.ExtractOrigin(ctx), d)
+		}
+		return j.appendAndForward(ctx, q, d)
+	})
 
 	j.gate.Open(otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		if j.Limiter != nil {
@@ -96,7 +109,7 @@ func (j *Journal) appendAndForward(ctx context.Context, q *journalQueue, d ptrac
 		return nil
 	}
 
-	if err := q.appendSpans(ctx, d, time.Duration(j.hold.Load())); err != nil {
+	if err := q.appendSpans(ctx, j.ExtractOrigin(ctx), d, time.Duration(j.hold.Load())); err != nil {
 		return err
 	}
 	return j.next.Traces(ctx, d)
@@ -105,8 +118,8 @@ func (j *Journal) appendAndForward(ctx context.Context, q *journalQueue, d ptrac
 // Cancel records that another node has stored spans, so that they are not replayed. If that fails,
 // a crash duplicates them. It must not be called after the stopSampler function of Run has
 // returned.
-func (j *Journal) Cancel(spans []ptrace.Traces) {
+func (j *Journal) Cancel(o otel.Origin, spans []ptrace.Traces) {
 	if q := j.queue.Load(); q != nil {
-		_ = q.cancel(spans)
+		_ = q.cancel(o, spans)
 	}
 }

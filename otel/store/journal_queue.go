@@ -18,11 +18,12 @@ import (
 
 // A SpanTracker tracks the spans in a sampler.
 type SpanTracker interface {
-	NoteReplayed(ptrace.Traces) // called before spans are replayed
-	FindOldest() time.Time      // the arrival of the oldest undecided span, or the current time
+	NoteReplayed(otel.Origin, ptrace.Traces) // called before spans are replayed
+	FindOldest() time.Time                   // the arrival of the oldest undecided span, or the current time
 }
 
-// A journalQueue holds the spans of a Journal until they expire or are cancelled.
+// A journalQueue holds the spans of a Journal until they expire or are cancelled. A record is a
+// request of OTLP after otel.Origin.Prepend, so versions without origins can replay it too.
 //
 // It is used in this order: loadTombstones, replay, expire, clear, close. The method run runs
 // concurrently, and must return before close. Any goroutine may call appendSpans and cancel until clear.
@@ -65,7 +66,7 @@ func (q *journalQueue) run(ctx context.Context) { q.records.Run(ctx) }
 func (q *journalQueue) close() error { return q.records.Close() }
 
 // appendSpans writes spans that are kept at least for the time hold.
-func (q *journalQueue) appendSpans(ctx context.Context, d ptrace.Traces, hold time.Duration) error {
+func (q *journalQueue) appendSpans(ctx context.Context, o otel.Origin, d ptrace.Traces, hold time.Duration) error {
 	body, err := (&ptrace.ProtoMarshaler{}).MarshalTraces(d)
 	if err != nil {
 		return consumererror.NewPermanent(err)
@@ -74,22 +75,26 @@ func (q *journalQueue) appendSpans(ctx context.Context, d ptrace.Traces, hold ti
 	now := time.Now().UnixMilli()
 	head := queue.Record{MinTime: now, MaxTime: now + hold.Milliseconds()}
 	e := entry{Signal: wire.Traces, Items: d.SpanCount(), Body: body}
+	records := e.encodeParts(head, e.Items)
+	for i := range records {
+		records[i].Payload = o.Prepend(records[i].Payload)
+	}
 
 	write := q.records.Append
 	if telemetry.HasSender(ctx) {
 		write = q.records.AppendToDisk
 	}
-	return write(e.encodeParts(head, e.Items)...)
+	return write(records...)
 }
 
 // cancel writes a tombstone, so that spans are not replayed.
-func (q *journalQueue) cancel(spans []ptrace.Traces) error {
+func (q *journalQueue) cancel(o otel.Origin, spans []ptrace.Traces) error {
 	now := time.Now().UnixMilli()
 	return q.records.Append(queue.Record{
 		Kind:    tombstoneKind,
 		MinTime: now,
 		MaxTime: now,
-		Payload: encodeTombstone(spans, q.records.End()),
+		Payload: encodeTombstone(o, spans, q.records.End()),
 	})
 }
 
@@ -100,15 +105,13 @@ func (q *journalQueue) replay(ctx context.Context, consume func(context.Context,
 	q.cancelled = nil
 
 	for e := range readRemaining(ctx, q.records) {
+		o, body := otel.CutOrigin(e.Payload)
 		replayed := otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
-			cancelled.removeSpans(d, e.Seq)
-			if q.tracker != nil {
-				q.tracker.NoteReplayed(d)
-			}
-			return consume(ctx, d)
+			cancelled.removeSpans(o, d, e.Seq)
+			return consume(o.Restore(ctx), d)
 		}}
 
-		if err := replayed.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
+		if err := replayed.Decode(ctx, wire.Request{Signal: wire.Traces, Body: body}); err != nil {
 			q.log.Warn("the sampler has rejected spans of the previous process; they are dropped",
 				"spans", e.Items, "err", err)
 		}

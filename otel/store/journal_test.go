@@ -66,10 +66,8 @@ type fakeTracker struct {
 	replayed  []string
 }
 
-func (f *fakeTracker) NoteReplayed(d ptrace.Traces) {
-	if d.SpanCount() > 0 {
-		f.replayed = append(f.replayed, firstSpanName(d))
-	}
+func (f *fakeTracker) NoteReplayed(_ otel.Origin, d ptrace.Traces) {
+	f.replayed = append(f.replayed, firstSpanName(d))
 }
 
 func (f *fakeTracker) FindOldest() time.Time {
@@ -133,7 +131,7 @@ func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
 				wg.Go(func() { _ = j.Run(ctx, sampler.Close) })
 				for _, step := range steps {
 					if name, ok := strings.CutPrefix(step, "-"); ok {
-						j.Cancel([]ptrace.Traces{newSpan(name)})
+						j.Cancel("", []ptrace.Traces{newSpan(name)})
 					} else if step == "wait" {
 						time.Sleep(6 * time.Second)
 					} else if err := j.Gate().Traces(ctx, newSpan(step)); err != nil {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/deliver/queue"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 // A tombstone is a record of a Journal that cancels spans of the records before the sequence number
@@ -23,7 +24,7 @@ const (
 	tombstoneField = 1000
 )
 
-func hashSpan(s ptrace.Span) uint64 {
+func hashSpan(o otel.Origin, s ptrace.Span) uint64 {
 	trace := s.TraceID()
 	span := s.SpanID()
 
@@ -32,16 +33,17 @@ func hashSpan(s ptrace.Span) uint64 {
 	b = append(b, span[:]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(s.StartTimestamp()))
 	b = binary.LittleEndian.AppendUint64(b, uint64(s.EndTimestamp()))
-	return xxhash.Sum64(append(b, s.Name()...))
+	b = append(b, s.Name()...)
+	return xxhash.Sum64(append(b, o...))
 }
 
-func encodeTombstone(list []ptrace.Traces, end uint64) []byte {
+func encodeTombstone(o otel.Origin, list []ptrace.Traces, end uint64) []byte {
 	body := binary.LittleEndian.AppendUint64(nil, end)
 	for _, d := range list {
 		for _, resource := range d.ResourceSpans().All() {
 			for _, scope := range resource.ScopeSpans().All() {
 				for _, span := range scope.Spans().All() {
-					body = binary.LittleEndian.AppendUint64(body, hashSpan(span))
+					body = binary.LittleEndian.AppendUint64(body, hashSpan(o, span))
 				}
 			}
 		}
@@ -77,9 +79,9 @@ func readTombstones(log *queue.Queue) tombstones {
 
 // removeSpans removes the cancelled spans from d, which is the record seq. Each hash in a
 // tombstone cancels one span, so a span that has left and returned is kept.
-func (t tombstones) removeSpans(d ptrace.Traces, seq uint64) {
+func (t tombstones) removeSpans(o otel.Origin, d ptrace.Traces, seq uint64) {
 	isCancelled := func(s ptrace.Span) bool {
-		hash := hashSpan(s)
+		hash := hashSpan(o, s)
 		i, _ := slices.BinarySearch(t[hash], seq+1)
 		if i == len(t[hash]) {
 			return false

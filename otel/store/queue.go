@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/deliver/writer"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -40,11 +41,11 @@ type signalQueue struct {
 	bodies   memory.BufferPool // of joined requests
 	open     openBatch         // for Settings.Batching
 
-	laneCounters         [buckets]atomic.Uint64 // pick the lane of data without a Batch, so that each origin uses all
-	itemLimit, byteLimit atomic.Int64           // of a request of several records
-	batched              atomic.Bool            // data with a Batch has been appended
-	behind               atomic.Bool            // joinAbove was exceeded since the queue was last empty
-	origin               atomic.Pointer[origin] // of the latest accepted request, or else of the first one
+	laneCounters         [buckets]atomic.Uint64      // pick the lane of data without a Batch, so that each origin uses all
+	itemLimit, byteLimit atomic.Int64                // of a request of several records
+	batched              atomic.Bool                 // data with a Batch has been appended
+	behind               atomic.Bool                 // joinAbove was exceeded since the queue was last empty
+	origin               atomic.Pointer[otel.Origin] // of the latest accepted request, or else of the first one
 }
 
 func newSignalQueue(s *sharedState, dir string) *signalQueue {
@@ -246,13 +247,13 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 	return r.Answer
 }
 
-func (q *signalQueue) restoreOrigin(ctx context.Context, o origin) context.Context {
-	return o.restoreContext(ctx, q.shared.settings.Load().Needs.Defaults)
+func (q *signalQueue) restoreOrigin(ctx context.Context, o otel.Origin) context.Context {
+	return o.RestoreForExporter(ctx, q.shared.settings.Load().Needs.Defaults)
 }
 
 // sendProbe sends a request without items to the exporter.
 func (q *signalQueue) sendProbe(ctx context.Context) deliver.Answer {
-	o := cmp.Or(q.origin.Load(), new(origin))
+	o := cmp.Or(q.origin.Load(), new(otel.Origin))
 	ctx = q.restoreOrigin(ctx, *o)
 	return q.shared.next.Post(ctx, wire.Request{Signal: cmp.Or(q.signal, wire.Traces)}).Answer
 }

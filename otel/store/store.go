@@ -42,7 +42,7 @@ type Config struct {
 type Settings struct {
 	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
-	Needs                  Needs           // the metadata of senders that is stored
+	Needs                  otel.Needs      // the metadata of senders that is stored
 	MaxBytes               int64           // limit of all queues together on disk; 0: 10 GiB
 	URL                    string          // replaces Config.URL
 	Account                account.Account // decides which nodes may send each other's data
@@ -90,6 +90,7 @@ func New(cfg Config, next *otel.Gate, settings Settings) *Store {
 		traffic: map[wire.Signal]*volume.Traffic{wire.Metrics: {}, wire.Logs: {}, wire.Traces: {}},
 	}
 	s.settings.Store(&settings)
+	s.gate.SetNeeds(func(wire.Signal) otel.Needs { return s.settings.Load().Needs })
 	s.primary = newSignalQueue(&s.sharedState, metricsDir)
 	s.queues = map[string]*signalQueue{metricsDir: s.primary}
 	s.counters = newDeliveryCounters(cfg.Registry, next.ExporterID(), s.listQueues)

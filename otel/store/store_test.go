@@ -53,7 +53,7 @@ func startStore(t *testing.T, disk *vfs.Mem, fail error) *storeFixture {
 	exporter.Open(otel.Input{Encoded: g.post})
 	g.Store = New(Config{
 		URL: "next:4317", Dir: "log", FS: disk, Registry: g.registry, Drain: time.Minute, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	}, exporter, Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: Needs{Headers: []string{"tenant"}}})
+	}, exporter, Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.Needs{Headers: []string{"tenant"}}})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- g.Run(ctx) }()

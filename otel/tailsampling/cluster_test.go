@@ -27,6 +27,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/loadbalance"
 )
 
@@ -83,7 +84,7 @@ func (c *cluster) setFault(fault func(context.Context) error) {
 }
 
 func (c *cluster) start(name string) {
-	n := &node{Sampler: New(Config{
+	n := &node{Sampler: newSampler(Config{
 		Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
 		Send: c.send, OnSent: c.countSent, Self: name, View: cell.New(c.view), ShutdownTimeout: time.Minute,
 	})}
@@ -176,7 +177,7 @@ func (c *cluster) send(ctx context.Context, name string, message []byte) error {
 	})
 }
 
-func (c *cluster) countSent(list []ptrace.Traces) {
+func (c *cluster) countSent(_ otel.Origin, list []ptrace.Traces) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range list {

@@ -1,7 +1,8 @@
 // Package tailsampling keeps traces whole while their sampler is replaced or their owner changes.
 //
 // The Collector's processor makes all decisions. A Sampler supplies its storage and its decision
-// caches, so the undecided spans and the recent decisions are in a table that outlives it.
+// caches, so the undecided spans and the recent decisions are in a table that outlives it. Each
+// tenant has its own Sampler and processor: see Tenants.
 //
 //	spans ─► processor ─► sampled spans
 //	          │     ▲

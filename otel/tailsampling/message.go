@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// A message between nodes has decisions or spans:
+// A message between nodes has decisions or spans, after the origin of their tenant if they have one:
 //
 //	| 'd' | trace ID [16]byte | 1 if sampled, else 0 | ... |
 //	| 's' | request of OTLP in protobuf |
@@ -19,7 +19,7 @@ const (
 	kindSpans     = 's'
 
 	decisionBytes = len(pcommon.TraceID{}) + 1
-	maxBodyBytes  = 1000 << 10 // a request between nodes has 1 MiB, with the ID of the component
+	maxBodyBytes  = 1000 << 10 // a request between nodes has 1 MiB, with the ID of the component and the origin
 )
 
 var errInvalidMessage = errors.New("the message has an unknown format")

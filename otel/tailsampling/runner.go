@@ -131,6 +131,7 @@ func (r *runner) Shutdown(ctx context.Context) error {
 		r.decideNow(ctx, rest)
 	}
 	s.table.detachProcessor() // removes the dropped traces
+	s.onStopped()
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/loadbalance"
 )
 
@@ -25,27 +26,30 @@ type Config struct {
 	// Send passes a message to Receive on another node. If it is nil, traces stay on this node and
 	// the fields below are not used.
 	Send            func(ctx context.Context, node string, message []byte) error
-	OnSent          func([]ptrace.Traces)  // receives the spans that a peer has stored
-	Self            string                 // the name of this node in View
-	View            *cell.Cell[owner.View] // the owners of traces
-	ShutdownTimeout time.Duration          // bounds the transfers at shutdown
+	OnSent          func(otel.Origin, []ptrace.Traces) // receives the spans that a peer has stored
+	Self            string                             // the name of this node in View
+	View            *cell.Cell[owner.View]             // the owners of traces
+	ShutdownTimeout time.Duration                      // bounds the transfers at shutdown
 }
 
-// A Sampler holds the state that the successive processors of one component share. It is safe for
-// concurrent use.
+// A Sampler holds the state that the successive processors of one component share for one tenant.
+// It is safe for concurrent use.
 type Sampler struct {
-	cfg   Config
-	table *table
-
-	sentSpans, receivedSpans, failures prometheus.Counter
+	cfg       Config
+	origin    otel.Origin // of the tenant
+	table     *table
+	onStopped func() // called when the last processor has stopped
+	transferCounters
 
 	// replacing is held for reading while spans enter current, and for writing while it changes.
 	replacing sync.RWMutex
 	current   *runner // nil: no processor runs
 }
 
-// New returns a Sampler without a processor: see NewFactory.
-func New(cfg Config) *Sampler {
+type transferCounters struct{ sentSpans, receivedSpans, failures prometheus.Counter }
+
+// newSampler returns a Sampler without an origin, and without a processor: see NewFactory.
+func newSampler(cfg Config) *Sampler {
 	if cfg.Send == nil {
 		cfg.View = cell.New(owner.Alone(cfg.Self))
 	}
@@ -54,7 +58,9 @@ func New(cfg Config) *Sampler {
 		Name: "divvy_tail_sampling_transferred_spans_total",
 		Help: "Undecided spans that were sent to the owner of their trace, or received from another node.",
 	}, []string{"direction"})
-	s := &Sampler{cfg: cfg, sentSpans: spans.WithLabelValues("sent"), receivedSpans: spans.WithLabelValues("received")}
+	s := &Sampler{cfg: cfg, onStopped: func() {}}
+	s.sentSpans = spans.WithLabelValues("sent")
+	s.receivedSpans = spans.WithLabelValues("received")
 	s.failures = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "divvy_tail_sampling_transfer_failures_total",
 		Help: "Requests with spans or decisions that the owner of their traces has not accepted.",
@@ -73,24 +79,6 @@ func (s *Sampler) findPeer(id pcommon.TraceID) string {
 		return ""
 	}
 	return m.Name
-}
-
-// NoteReplayed must precede spans that are replayed after a crash. Their traces are decided on this
-// node, because another node may have rejected the rest of them for lack of these spans.
-func (s *Sampler) NoteReplayed(d ptrace.Traces) { s.table.pinTraces(listTraces(d)...) }
-
-// FindOldest returns the arrival time of the oldest undecided span, or the current time.
-func (s *Sampler) FindOldest() time.Time { return s.table.findOldest() }
-
-// CountUndecided returns the number of spans that wait for a decision.
-func (s *Sampler) CountUndecided() (spans int) {
-	s.table.mu.Lock()
-	defer s.table.mu.Unlock()
-
-	for _, tr := range s.table.traces {
-		spans += tr.spans.SpanCount()
-	}
-	return spans
 }
 
 // listTraces returns the distinct trace IDs of d.

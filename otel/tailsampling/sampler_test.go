@@ -91,7 +91,7 @@ func TestReturningTraceIsDecidedWithEachSpanOnce(t *testing.T) {
 			time.Sleep(2500 * time.Millisecond)
 		}
 		time.Sleep(decisionWait)
-		if oldest := c.getNode("a").FindOldest(); !oldest.Equal(begin) {
+		if oldest := c.getNode("a").table.findOldest(); !oldest.Equal(begin) {
 			t.Errorf("the oldest span has arrived %s after the first one", oldest.Sub(begin))
 		}
 		time.Sleep(decisionWait)
@@ -143,7 +143,7 @@ func TestReplayedSpansAreDecidedOnTheirNode(t *testing.T) {
 		for trace, name := range map[int]string{2: "2 replayed", 1: "1 replayed!"} {
 			d, _ := makeSpan(trace, name)
 			time.AfterFunc(time.Duration(2-trace)*12*time.Second, func() {
-				c.getNode("a").NoteReplayed(d)
+				c.getNode("a").table.pinTraces(listTraces(d)...)
 				c.route("a", d)
 			})
 		}

@@ -106,6 +106,16 @@ func (t *table) findOldest() time.Time {
 	return oldest
 }
 
+func (t *table) countSpans() (spans int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for _, tr := range t.traces {
+		spans += tr.spans.SpanCount()
+	}
+	return spans
+}
+
 // findDestinationLocked returns the peer that should decide a trace, or "" for this node.
 func (t *table) findDestinationLocked(id pcommon.TraceID) string {
 	if !t.isRouted || t.pinned[id] {

@@ -18,8 +18,8 @@ import (
 
 const requestTimeout = 5 * time.Second
 
-// Receive handles the message of another node. Its spans go to input, which must store them on disk
-// and pass them to the processor. After an error the sender keeps them.
+// Receive handles the message of another node, without its origin. Its spans go to input, which must
+// store them on disk and pass them to the processor. After an error the sender keeps them.
 func (s *Sampler) Receive(ctx context.Context, message []byte, input consumer.ConsumeTracesFunc) error {
 	if len(message) == 0 {
 		return errInvalidMessage
@@ -146,7 +146,7 @@ func (s *Sampler) sendGroup(ctx context.Context, peer string, group []encodedTra
 	}
 
 	if len(sent) > 0 {
-		s.cfg.OnSent(sent)
+		s.cfg.OnSent(s.origin, sent)
 	}
 	return err
 }
@@ -161,7 +161,7 @@ func (s *Sampler) sendMessage(ctx context.Context, peer string, message []byte) 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 
-	err := s.cfg.Send(ctx, peer, message)
+	err := s.cfg.Send(ctx, peer, s.origin.Prepend(message))
 	if err != nil {
 		s.failures.Inc()
 	}

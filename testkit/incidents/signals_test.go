@@ -189,7 +189,7 @@ const itemsPerExport = 20
 
 func newOTLPSignal(kind wire.Signal, encode func([]item) ([]byte, error)) signal {
 	start := func(t *testing.T, r *receiver) func([]item) {
-		settings := store.Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: store.Needs{Headers: []string{"tenant"}}}
+		settings := store.Settings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.Needs{Headers: []string{"tenant"}}}
 		exporter := otel.NewGate("exporter")
 		exporter.Open(otel.Input{Encoded: r.postOTLP})
 		s := store.New(store.Config{URL: receiverURL, Dir: "data", FS: vfs.NewMem()}, exporter, settings)
