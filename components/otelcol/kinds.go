@@ -21,7 +21,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/resourceprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
@@ -127,7 +126,7 @@ func listCollectorKinds() []*kind {
 			factory:  adaptFactory(probabilisticsamplerprocessor.NewFactory),
 			compiles: true,
 		},
-		{name: "otelcol.processor.redaction", factory: adaptFactory(redactionprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.redaction", factory: adaptFactory(newRedactionFactory), compiles: true},
 		{name: "otelcol.processor.resource", factory: adaptFactory(resourceprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.resourcedetection", factory: newDetectionFactory, needsNetwork: true},
 		{name: "otelcol.processor.span", factory: adaptFactory(spanprocessor.NewFactory), compiles: true},
