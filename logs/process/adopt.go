@@ -48,7 +48,7 @@ func (w *workspace) convertBlock(b *block) *block {
 	c.prog = prog
 	c.adopted = true
 	c.joiner, _ = prog.findJoiner(old.joiners[b.joiner].name)
-	c.first = line{entry: b.first.entry, vals: make([]value, len(prog.values))}
+	c.first = line{entry: b.first.entry, vals: make([]value, len(prog.values)), masks: b.first.masks}
 	c.first.set = prog.sources.get(b.first.entry.Stream).internLabels(b.first.set.stream.Labels)
 
 	for slot, v := range b.first.vals {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/divvy-collector/divvy/logs/process/linematch"
 )
 
@@ -83,7 +85,7 @@ func escapeSequenceLen(text []byte) int {
 }
 
 // Luhn redacts card numbers, which are runs of digits with a valid check digit. If Source is set,
-// the redacted value also becomes the line.
+// the redacted value also becomes the line. Copies of the numbers are masked: see maskSet.
 type Luhn struct {
 	Replacement string
 	Source      string // "": the line
@@ -129,7 +131,7 @@ type luhnStage struct {
 }
 
 func (s *luhnStage) processLine(l *line) verdict {
-	t, ok := l.getText(s.source)
+	t, ok := l.getMaskedText(s.source)
 	if !ok {
 		return nextStep
 	}
@@ -139,11 +141,11 @@ func (s *luhnStage) processLine(l *line) verdict {
 	if s.skip != nil {
 		for _, at := range s.skip.All(t) {
 			done := len(t) - len(rest)
-			out = append(s.redactCards(out, t[done:at[0]]), t[at[0]:at[1]]...)
+			out = append(s.redactCards(l, out, t[done:at[0]]), t[at[0]:at[1]]...)
 			rest = t[at[1]:]
 		}
 	}
-	out = s.redactCards(out, rest)
+	out = s.redactCards(l, out, rest)
 	l.w.scratch = out
 
 	// As in Alloy, a string replaces the line even without a card number.
@@ -154,13 +156,17 @@ func (s *luhnStage) processLine(l *line) verdict {
 	clean := l.w.copyText(out)
 	l.setText(s.source, clean)
 	l.entry.Line = clean
+
+	if !bytes.Equal(clean, t) {
+		l.maskCopiesExcept(labels.EmptyLabels()) // a card number identifies no source
+	}
 	return nextStep
 }
 
 const maxCardDigits = 19
 
-// redactCards appends text to dst with its card numbers replaced.
-func (s *luhnStage) redactCards(dst, text []byte) []byte {
+// redactCards appends text to dst with its card numbers replaced, and adds them to the masks of l.
+func (s *luhnStage) redactCards(l *line, dst, text []byte) []byte {
 	for i := 0; i < len(text); {
 		if text[i]-'0' >= 10 {
 			dst = append(dst, text[i])
@@ -173,6 +179,7 @@ func (s *luhnStage) redactCards(dst, text []byte) []byte {
 			card := s.cardNumberLen(text[i:end])
 			if card > 0 {
 				dst = append(dst, s.replacement...)
+				l.masks.add(text[i:i+card], []byte(s.replacement))
 				i += card
 				continue
 			}

@@ -111,6 +111,7 @@ func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
 	}
 	l.w.captures = captures
 	l.applyTransition(g.relabeler, key, g)
+	l.maskCopies()
 }
 
 // changeLabels sets labels from the captures that were passed to applyCaptures.

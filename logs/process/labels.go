@@ -191,6 +191,7 @@ func (s *labelsStage) processLine(l *line) verdict {
 	}
 
 	l.applyTransition(s.stage, key, s)
+	l.maskCopies()
 	return nextStep
 }
 

@@ -17,6 +17,7 @@ type line struct {
 	vals  []value      // by slot
 	texts [][]byte     // JSON texts whose parsing is deferred
 	extra []namedValue // values whose names were not known at load
+	masks maskSet
 
 	undated *timestampHistory // set if no line of the stream has had a parsed timestamp yet
 }
@@ -161,5 +162,6 @@ func (l *line) openCopy() *line {
 	copy(c.vals, l.vals)
 	copy(c.texts, l.texts)
 	c.extra = append(c.extra, l.extra...)
+	c.masks = l.masks.clone()
 	return c
 }

@@ -128,6 +128,8 @@ func (s *metadataStage) processLine(l *line) verdict {
 		l.entry.Meta = labels.New(w.meta...)
 	}
 	clear(w.meta)
+
+	l.maskCopies()
 	return s.drop.processLine(l)
 }
 

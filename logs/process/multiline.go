@@ -99,7 +99,7 @@ type splitJSONStage struct {
 }
 
 func (s *splitJSONStage) processLine(l *line) verdict {
-	t, ok := l.getText(s.source)
+	t, ok := l.getMaskedText(s.source)
 	if !ok {
 		return nextStep
 	}

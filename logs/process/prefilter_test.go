@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Stages that share a prefilter give the same result as one pipeline per stage.
+// Stages that share a prefilter give the same result as without it.
 func TestPrefilterPreservesResults(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	words := []string{"debug", "error", "healthz", "panic", "timeout", "trace", "GET /"}
@@ -52,14 +52,9 @@ func TestPrefilterPreservesResults(t *testing.T) {
 				screened++
 			}
 		}
-		want := &recorder{}
-		var alone logs.Sink = want
-		for i := range stages {
-			one, err := New(Config{Stages: stages[len(stages)-1-i:][:1], Next: alone})
-			if err != nil {
-				t.Fatal(err)
-			}
-			alone = one
+		alone, want := newPipeline(t, stages...)
+		for i := range alone.state.Load().prog.steps {
+			alone.state.Load().prog.steps[i].prefilter = prefilter{}
 		}
 		for _, sink := range []logs.Sink{p, alone} {
 			if err := sink.Append(t.Context(), newEntries(streamOf("a", "b"), lines...)); err != nil {

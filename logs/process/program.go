@@ -350,6 +350,7 @@ func (w *workspace) openLine() *line {
 
 	l := w.lines[w.depth]
 	l.extra = l.extra[:0]
+	l.masks = maskSet{}
 	l.undated = nil
 	clear(l.vals[w.prog.numRead:])
 	w.depth++

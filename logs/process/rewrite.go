@@ -29,7 +29,7 @@ func (o Output) compile(b *builder) error {
 type outputStage struct{ slot int }
 
 func (o *outputStage) processLine(l *line) verdict {
-	if t, ok := l.getText(o.slot); ok {
+	if t, ok := l.getMaskedText(o.slot); ok {
 		l.entry.Line = t
 	}
 	return nextStep
@@ -153,7 +153,7 @@ func (l *line) forEachValue(f func(name string, text []byte)) {
 
 // Replace replaces the groups in every match of a regular expression with the result of a template.
 // If groups are nested, the outermost is replaced. The replacements of named groups also become
-// values.
+// values. Copies of the replaced text are masked: see maskSet.
 type Replace struct {
 	Expression string
 	Source     string // "": the line
@@ -237,6 +237,8 @@ func (r *replaceStage) processLine(l *line) verdict {
 			l.setValue(r.slots[i], v)
 		}
 	}
+
+	l.maskCopies()
 	return nextStep
 }
 
@@ -245,6 +247,7 @@ func (r *replaceStage) processLine(l *line) verdict {
 func (r *replaceStage) replaceGroups(l *line, t []byte, matches [][]int, groups []value) (out []byte, ok bool) {
 	done := 0
 	for n, at := range matches {
+		matchStart := len(out) + at[0] - done // in out
 		for i := 2; i < len(at); i += 2 {
 			isReplaced := at[i] >= done
 			isExtracted := n == 0 && at[i] >= 0 && r.slots[i/2] != noSlot
@@ -264,7 +267,15 @@ func (r *replaceStage) replaceGroups(l *line, t []byte, matches [][]int, groups 
 				out = append(out, t[done:at[i]]...)
 				out = append(out, replacement...)
 				done = at[i+1]
+				l.masks.add(t[at[i]:at[i+1]], replacement)
 			}
+		}
+
+		// The whole match finds the copies of a group that is too short to be masked on its own.
+		if done > at[0] {
+			out = append(out, t[done:at[1]]...)
+			done = at[1]
+			l.masks.add(t[at[0]:at[1]], out[matchStart:])
 		}
 	}
 	return append(out, t[done:]...), true
@@ -304,7 +315,7 @@ type packStage struct {
 func (p *packStage) processLine(l *line) verdict {
 	out := append(l.w.scratch[:0], '{')
 	for i, name := range p.labels {
-		t, ok := l.getText(p.slots[i])
+		t, ok := l.getMaskedText(p.slots[i])
 		if v := l.set.stream.Labels.Get(name); v != "" && l.getValue(p.slots[i]).kind == kindMissing {
 			t, ok = []byte(v), true
 		}

@@ -239,7 +239,7 @@ func (w *workspace) emitBlock(b *block) {
 
 // cloneForBlock returns a deep copy of l without its text, with only the values that p reads.
 func (l *line) cloneForBlock(p *program) line {
-	c := line{entry: l.entry, set: l.set, vals: make([]value, len(p.values))}
+	c := line{entry: l.entry, set: l.set, vals: make([]value, len(p.values)), masks: l.masks.clone()}
 	c.entry.Line = nil
 	for i := range c.vals {
 		c.vals[i] = l.getValue(i).clone()
@@ -265,5 +265,6 @@ func (l *line) restoreInto(w *workspace) *line {
 	c.set = l.set
 	copy(c.vals, l.vals)
 	c.extra = append(c.extra, l.extra...)
+	c.masks = l.masks.clone()
 	return c
 }

@@ -3,10 +3,10 @@
 //
 //	token=ghp_aB3dE5gH7jK9mN1pQ3sT5vW7yZ9bC1dE3fG5  ─►  token=ghp_aB3d...
 //
-// Only lines are searched, not labels or metadata. Most lines have no secret: they pass as
-// they are, and are not copied.
+// The line, the structured metadata and the labels of an entry are searched; labels once for each
+// stream. Most entries have no secret: they pass as they are, and are not copied.
 //
-// Invariant: a secret that was found in a line is replaced everywhere in it.
+// Invariant: a secret that was found in an entry is replaced everywhere in it, except in its tenant.
 //
 // Invariant: a line that is forwarded without a complete search, because of sampling or a timeout,
 // is counted.
@@ -15,7 +15,6 @@ package secretfilter
 import (
 	"context"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -26,7 +25,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/base/cache"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -70,20 +68,18 @@ type Filter struct {
 	lastWarning syncs.AtomicTime // about a timeout
 	pool        sync.Pool        // of *workspace
 
-	mu              sync.Mutex
-	timedOutStreams *cache.Cache[*logs.Stream, *logs.Stream] // streams with LabelLate
+	streams *streamCache
 }
 
 // New returns the filter that cfg describes.
 func New(cfg Config) *Filter {
 	f := &Filter{
-		log:             cfg.Log,
-		live:            cfg.Live,
-		flow:            cfg.Flow,
-		metrics:         newMetrics(),
-		timedOutStreams: cache.New[*logs.Stream, *logs.Stream](maxStreams, math.MaxInt),
+		log:     cfg.Log,
+		live:    cfg.Live,
+		flow:    cfg.Flow,
+		metrics: newMetrics(),
+		streams: newStreamCache(),
 	}
-	f.timedOutStreams.WithExpiry(cache.Period, &f.mu)
 	if f.log == nil {
 		f.log = slog.New(slog.DiscardHandler)
 	}
@@ -114,9 +110,14 @@ func (f *Filter) Sync() error { return logs.Sync(f.state.Load().Next) }
 // A workspace holds the buffers of one Append. Workspaces are pooled.
 type workspace struct {
 	out        []logs.Entry
-	mem        []byte // redacted lines
+	mem        []byte   // redacted lines
+	secrets    []secret // of the current entry
 	found      []Finding
+	pair       []byte // a label as name=value
 	redactions []redaction
+
+	stream       *logs.Stream // of the previous entry
+	labelSecrets []secret     // of stream
 }
 
 // maxMemory is the largest workspace.mem that is returned to the pool.
@@ -143,6 +144,7 @@ func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
 		accounting.Failure{Error: "the search for secrets took longer than processing_timeout"})
 
 	clear(w.out)
+	w.stream = nil
 	w.out = w.out[:0]
 	w.mem = w.mem[:0]
 	if cap(w.mem) <= maxMemory {
@@ -166,21 +168,28 @@ func (f *Filter) redactLastEntry(cfg *Config, w *workspace) {
 		isExpired = func() bool { return time.Now().After(deadline) }
 	}
 
-	var inTime bool
-	w.found, inTime = cfg.Rules.Find(w.found[:0], e.Line, isExpired)
+	if e.Stream != w.stream {
+		w.stream = e.Stream
+		w.labelSecrets = f.streams.findSecrets(cfg.Rules, e.Stream)
+	}
+	w.secrets = append(w.secrets[:0], w.labelSecrets...)
+	inTime := w.searchText(cfg.Rules, e.Line, 0, isExpired) && w.searchLabels(cfg.Rules, e.Meta, isExpired)
+
+	if len(w.secrets) > 0 {
+		e.Line = w.redactText(cfg, e.Line)
+		e.Meta = w.redactLabels(cfg, e.Meta)
+		e.Stream = f.streams.relabel(e.Stream, w.redactLabels(cfg, e.Stream.Labels))
+	}
+
 	if !inTime && f.handleTimeout(cfg, e) {
 		w.out = w.out[:len(w.out)-1]
 		return
 	}
 
-	if len(w.found) > 0 {
-		origin := e.Stream.Labels.Get(cfg.OriginLabel)
-		for _, finding := range w.found {
-			f.metrics.countSecret(finding.Rule, origin)
-		}
-		e.Line = w.redactLine(cfg, e.Line)
+	for _, s := range w.secrets {
+		f.metrics.countSecret(s.rule, e.Stream.Labels.Get(cfg.OriginLabel))
 	}
-	f.publishLive(e, w.found)
+	f.publishLive(e, w.secrets)
 }
 
 // handleTimeout counts a line that timed out, and reports whether to drop it.
@@ -197,40 +206,23 @@ func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 			"bytes", len(e.Line), "labels", e.Stream.Labels.String())
 	}
 	if cfg.LabelLate {
-		e.Stream = f.getTimedOutStream(e.Stream)
+		e.Stream = f.streams.relabel(e.Stream, labels.NewBuilder(e.Stream.Labels).Set(LabelLate, valueTimedOut).Labels())
 	}
 	return false
 }
 
-// maxStreams bounds timedOutStreams.
-const maxStreams = 10_000
-
-// getTimedOutStream returns s with LabelLate. The result is cached, so that lines stay in order.
-func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	if known, ok := f.timedOutStreams.Get(s); ok {
-		return known
-	}
-
-	out := &logs.Stream{Labels: labels.NewBuilder(s.Labels).Set(LabelLate, valueTimedOut).Labels()}
-	f.timedOutStreams.Put(s, out, 0)
-	return out
-}
-
 // publishLive sends a redacted line and the rules that matched to live debugging.
-func (f *Filter) publishLive(e *logs.Entry, found []Finding) {
+func (f *Filter) publishLive(e *logs.Entry, found []secret) {
 	f.live.Publish(func() string {
 		var text strings.Builder
 		text.WriteString(e.Stream.Labels.String() + " " + string(e.Line))
-		for i, finding := range found {
+		for i, s := range found {
 			if i == 0 {
 				text.WriteString(" <= without ")
 			} else {
 				text.WriteString(", ")
 			}
-			text.WriteString(finding.Rule)
+			text.WriteString(s.rule)
 		}
 		return text.String()
 	})

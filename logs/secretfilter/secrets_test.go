@@ -91,10 +91,59 @@ func TestSecretsAreReplaced(t *testing.T) {
 	check("x", "x")
 }
 
+// An entryList is a sink that keeps the labels and metadata of its entries.
+type entryList []logs.Entry
+
+func (l *entryList) Append(_ context.Context, list []logs.Entry) error {
+	for _, e := range list {
+		e.Line = bytes.Clone(e.Line)
+		*l = append(*l, e)
+	}
+	return nil
+}
+
+func TestSecretsInLabelsAndMetadataAreReplaced(t *testing.T) {
+	const generic = "Zq8" + "vN3xK7pL2mW9tR4b" // only a name such as api_key makes it a secret
+	expand := strings.NewReplacer("GITHUB", github, "GENERIC", generic).Replace
+	f := func(streamLabels, line, meta, want string) {
+		t.Helper()
+		var got entryList
+		cfg := newDefaultConfig(t, nil)
+		cfg.Next = &got
+		cfg.With = "*"
+		filter := New(cfg)
+
+		e := logs.Entry{
+			Stream: &logs.Stream{Labels: labels.FromStrings(strings.Fields(expand(streamLabels))...)},
+			Line:   []byte(expand(line)),
+			Meta:   labels.FromStrings(strings.Fields(expand(meta))...),
+		}
+		for range 2 {
+			if err := filter.Append(t.Context(), []logs.Entry{e, {Stream: stream}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if text := got[2].Stream.Labels.String() + " " + string(got[2].Line) + " " + got[2].Meta.String(); text != expand(want) {
+			t.Errorf("got %s; want %s", text, want)
+		}
+		if got[0].Stream != got[2].Stream || got[1].Stream != stream {
+			t.Errorf("%s: the lines of a stream do not keep one stream", want)
+		}
+	}
+	f("a b", "x", "url /?t=GITHUB user me", `{a="b"} x {url="/?t=*", user="me"}`)
+	f("a b url /GITHUB", "x", "", `{a="b", url="/*"} x {}`)
+	f("a b", "x", "api_key GENERIC", `{a="b"} x {api_key="*"}`)
+	f("a b", "x", "trace_id GENERIC", `{a="b"} x {trace_id="GENERIC"}`)
+	f("k GENERIC", "api_key=GENERIC", "m GENERIC", `{k="*"} api_key=* {m="*"}`)
+	f("api_key GENERIC", "got GENERIC", "", `{api_key="*"} got * {}`)
+	f("__tenant_id__ GENERIC", "api_key=GENERIC", "", `{__tenant_id__="GENERIC"} api_key=* {}`)
+}
+
 // Overlapping secrets are redacted as one.
 func TestOverlappingSecrets(t *testing.T) {
-	w := &workspace{found: []Finding{{Rule: "a", From: 0, To: 4}, {Rule: "b", From: 2, To: 6}, {Rule: "c", From: 0, To: 2}}}
-	if got := string(w.redactLine(&Config{Percent: 100}, []byte("abcdef abcd ef"))); got != "REDACTED REDACTED ef" {
+	w := &workspace{secrets: []secret{{"a", "abcd"}, {"b", "cdef"}, {"c", "ab"}}}
+	if got := string(w.redactText(&Config{Percent: 100}, []byte("abcdef abcd ef"))); got != "REDACTED REDACTED ef" {
 		t.Error(got)
 	}
 }
