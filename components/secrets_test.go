@@ -11,6 +11,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/encoding/alloyjson"
 
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/telemetry/redact"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -39,6 +40,10 @@ func (p *planter) plant(v reflect.Value, path string) (planted bool) {
 		return true
 	case t == reflect.TypeFor[alloytypes.OptionalSecret]():
 		v.Set(reflect.ValueOf(alloytypes.OptionalSecret{Value: p.newMarker(path)}))
+		return true
+	}
+	if rule, ok := reflect.TypeAssert[*args.Rule](v.Addr()); ok {
+		*rule = args.Rule{TargetLabel: "__param_token", Replacement: p.newMarker(path + " replacement"), Action: "replace"}
 		return true
 	}
 	switch t.Kind() {

@@ -97,7 +97,8 @@ func (e evaluator) evaluateForeach(n *node) (graph.ForeachArguments, diag.Diagno
 	return v.(graph.ForeachArguments), nil
 }
 
-// buildScope returns the variables, exports and functions that the expressions of n may use.
+// buildScope returns the variables, exports and functions that the expressions of n may use. It also
+// passes the secret labels in these expressions to the tracker.
 func (e evaluator) buildScope(n *node) graph.Vars {
 	vars := n.frame.collectVariables()
 	for _, ref := range n.Refs {
@@ -109,5 +110,10 @@ func (e evaluator) buildScope(n *node) graph.Vars {
 			vars[name] = e.tracker.Wrap(name, function)
 		}
 	}
+
+	e.tracker.AddLabels(n.Block, func(expr ast.Expr) any {
+		value, _ := graph.Value(expr, vars) // the caller reports the errors
+		return value
+	})
 	return vars
 }

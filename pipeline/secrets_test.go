@@ -93,6 +93,13 @@ func showExpression(secret, expr string) string {
 	return strings.Join(strings.Fields(string(cfg.Secrets.Mask(text))), "")
 }
 
+func TestSecretLabelOfALiteralTargetIsMasked(t *testing.T) {
+	got := showExpression("unused", `[{"__param_token" = "hush" + "-1", "__param_module" = "http_2xx"}, "hush-1"]`)
+	if strings.Contains(got, "hush") || !strings.Contains(got, "http_2xx") {
+		t.Errorf("the target is shown as %s", got)
+	}
+}
+
 func TestNoFunctionRevealsASecret(t *testing.T) {
 	tested := ""
 	f := func(secret, expr, want string) {

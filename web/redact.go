@@ -159,7 +159,9 @@ func maskBody(body ast.Body, t reflect.Type, spans *[]span) {
 		switch stmt := stmt.(type) {
 		case *ast.AttributeStmt:
 			field := fieldNamed(t, stmt.Name.Name)
-			if field == nil || holdsSecret(field, nil) || status.SecretName(stmt.Name.Name) {
+			isSecret := holdsSecret(field, nil) || status.SecretName(stmt.Name.Name)
+			isSecretReplacement := stmt.Name.Name == "replacement" && setsSecretLabel(body)
+			if field == nil || isSecret || isSecretReplacement {
 				maskStrings(stmt.Value, spans)
 			} else {
 				ast.Walk(fieldMasker{spans}, stmt.Value)
@@ -168,6 +170,17 @@ func maskBody(body ast.Body, t reflect.Type, spans *[]span) {
 			maskBody(stmt.Body, fieldNamed(t, stmt.GetBlockName()), spans)
 		}
 	}
+}
+
+// setsSecretLabel reports whether body is a rule whose target_label is secret.
+func setsSecretLabel(body ast.Body) bool {
+	for _, stmt := range body {
+		if a, ok := stmt.(*ast.AttributeStmt); ok && a.Name.Name == "target_label" {
+			label, ok := a.Value.(*ast.LiteralExpr)
+			return ok && status.IsSecretLabel(strings.Trim(label.Value, "\"`"))
+		}
+	}
+	return false
 }
 
 // maskStrings masks every string literal below node, except names of environment variables, which

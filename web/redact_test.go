@@ -23,6 +23,10 @@ type testArguments struct {
 	Many []struct {
 		Deep alloytypes.Secret `alloy:"deep,attr"`
 	} `alloy:"many,block,optional"`
+	Rules []struct {
+		TargetLabel string `alloy:"target_label,attr"`
+		Replacement string `alloy:"replacement,attr"`
+	} `alloy:"rule,block,optional"`
 	Squashed testSquashed `alloy:",squash"`
 	Stages   []struct {
 		One *testSquashed `alloy:"one,block,optional"`
@@ -60,6 +64,11 @@ func TestRedactFileRemovesSecrets(t *testing.T) {
 	f(body("many {\n  deep = \"x\"\n}"), body("many {\n  deep = \"(redacted)\"\n}"))
 	f(body(`password = "x"`), body(`password = "(redacted)"`))
 	f(body("stage.one {\n  password = \"x\"\n}"), body("stage.one {\n  password = \"(redacted)\"\n}"))
+	rule := func(label, text string) string {
+		return body("rule {\nreplacement = \"" + text + "\"\ntarget_label = \"" + label + "\"\n}")
+	}
+	f(rule("__param_token", "x"), rule("__param_token", "(redacted)"))
+	f(rule("__param_module", "x"), rule("__param_module", "x"))
 	f(body(`unknown = "x"`), body(`unknown = "(redacted)"`))
 	f(body(`// secret = "hunter2"`), body(`// secret = "(redacted)"`))
 	f(body(`/* it's "hunter2 */`), body(`/* it's "(redacted)"`))

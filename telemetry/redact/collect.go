@@ -39,6 +39,9 @@ var (
 	// keywordPassword matches a password of PostgreSQL's keyword form, which only a space ends.
 	keywordPassword = regexp.MustCompile(`(?:^|\s)(?:ssl)?password=([^\s'"]\S*)`)
 
+	// groupReference matches a reference in the replacement of a rule, or an escaped dollar sign.
+	groupReference = regexp.MustCompile(`\$(?:\$|\w+|\{\w+\})`)
+
 	scheme   = regexp.MustCompile(`(?i)^(?:bearer|basic|token|apikey|api-key|splunk) +(\S+)$`)
 	userinfo = regexp.MustCompile(`^(?:[\w+]+://)?[^\s:/@]*:([^\s/]\S*)@`)
 	portPath = regexp.MustCompile(`^\d{1,5}/`) // such a password is the port and path of a URL
@@ -101,12 +104,41 @@ func (f *findings) visitValue(v reflect.Value, name string) {
 			f.addSecret(v.FieldByName("Value").String())
 			return
 		}
-		for field, value := range v.Fields() {
-			if tag, tagged := field.Tag.Lookup("alloy"); tagged {
-				inner, _, _ := strings.Cut(tag, ",")
-				f.addWords(inner)
-				f.visitValue(value, inner)
-			}
+		f.visitBlock(v)
+	}
+}
+
+// visitBlock examines the arguments in a struct. The replacement of a rule is secret if its
+// target_label is, which precedes it.
+func (f *findings) visitBlock(v reflect.Value) {
+	setsSecret := false
+	for field, value := range v.Fields() {
+		tag, tagged := field.Tag.Lookup("alloy")
+		if !tagged {
+			continue
+		}
+
+		name, _, _ := strings.Cut(tag, ",")
+		f.addWords(name)
+		if name == "target_label" {
+			setsSecret = status.IsSecretLabel(value.String())
+		}
+
+		if name == "replacement" && setsSecret {
+			f.addReplacement(value.String())
+		} else {
+			f.visitValue(value, name)
+		}
+	}
+}
+
+// addReplacement adds the replacement of a rule as it is written, and the text between its references to groups.
+func (f *findings) addReplacement(text string) {
+	for _, part := range groupReference.Split(text, -1) {
+		f.addSecret(part)
+		if len(part) >= minLength {
+			f.addLiteral(text)
+			f.addLiteral(strings.ReplaceAll(text, "$$", "$"))
 		}
 	}
 }

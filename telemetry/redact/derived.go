@@ -7,6 +7,10 @@ import (
 	"strings"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/grafana/alloy/syntax/ast"
+	"github.com/prometheus/common/model"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Functions such as string.format and encoding.to_json turn a secret into an ordinary string. Configurations
@@ -119,6 +123,30 @@ func visitStrings(v reflect.Value, visit func(text string, isSecret bool)) {
 			visitStrings(element, visit)
 		}
 	}
+}
+
+// AddLabels records the secret labels that node spells out, as in {"__param_token" = "…"}. evaluate
+// returns the value of an expression, or nil. The labels of discovered targets are not recorded, since
+// there may be very many, and their owners could mask any text.
+func (t *Tracker) AddLabels(node ast.Node, evaluate func(ast.Expr) any) {
+	ast.Walk(labelVisitor(func(value ast.Expr) {
+		visitStrings(reflect.ValueOf(evaluate(value)), func(text string, _ bool) { t.found.addSecret(text) })
+	}), node)
+}
+
+// A labelVisitor is called for the value of each secret label in an object.
+type labelVisitor func(value ast.Expr)
+
+// Visit implements ast.Visitor.
+func (visit labelVisitor) Visit(node ast.Node) ast.Visitor {
+	if object, ok := node.(*ast.ObjectExpr); ok {
+		for _, field := range object.Fields {
+			if strings.HasPrefix(field.Name.Name, model.ParamLabelPrefix) && status.SecretName(field.Name.Name) {
+				visit(field.Value)
+			}
+		}
+	}
+	return visit
 }
 
 // Commit makes the strings that were derived since the last call secrets of the block with the given ID.

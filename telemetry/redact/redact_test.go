@@ -30,6 +30,29 @@ type arguments struct {
 	untagged alloytypes.Secret
 }
 
+type rule struct {
+	TargetLabel string `alloy:"target_label,attr"`
+	Replacement string `alloy:"replacement,attr"`
+}
+
+func TestReplacementForASecretLabelIsMasked(t *testing.T) {
+	f := func(r rule, text, want string) {
+		t.Helper()
+		s := NewSet()
+		s.Add("discovery.relabel.a", []*rule{&r})
+		if got := string(s.Mask([]byte(text))); got != strings.ReplaceAll(want, "*", mask) {
+			t.Errorf("got %q; want %q", got, want)
+		}
+	}
+	f(rule{"__param_token", "hushone"}, "hushone", "*")
+	f(rule{"__param_accessToken", "Bearer hush-1"}, "hush-1", "*")
+	f(rule{"__tmp_password", "${1}hush-1"}, "${1}hush-1 ahush-1", "* a*")
+	f(rule{"__param_sig", "a$$hush-1"}, "a$$hush-1 a$hush-1", "* *")
+	f(rule{"__param_token", "${1}:${2}"}, "${1}:${2}", "${1}:${2}")
+	f(rule{"__param_module", "http_2xx"}, "http_2xx", "http_2xx")
+	f(rule{"token_type", "refresh-1"}, "refresh-1", "refresh-1")
+}
+
 func withPassword(text string) arguments { return arguments{Password: new(alloytypes.Secret(text))} }
 
 func TestCredentialsAreFoundInsideValues(t *testing.T) {

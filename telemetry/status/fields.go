@@ -17,6 +17,10 @@ func SecretName(name string) bool {
 	return secretName.MatchString(name) || secretParameter.MatchString(name)
 }
 
+// IsSecretLabel reports whether a label holds a secret, as __param_token does. Only internal labels
+// can, because the others are stored with the telemetry.
+func IsSecretLabel(name string) bool { return strings.HasPrefix(name, "__") && SecretName(name) }
+
 // HideFields returns text, a body encoded by package alloyjson, with "(redacted)" in place of the
 // strings in object fields with a secret name, such as an Authorization header or a target
 // parameter. Arguments are unchanged, because their types mark secrets.
