@@ -2,7 +2,6 @@ package deliver
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"regexp"
 	"slices"
@@ -23,36 +22,6 @@ type Reply struct {
 	Text       string        // beginning of the body
 	RetryAfter time.Duration // delay that the receiver requests; 0: none
 	Repeated   bool          // the client has sent the request twice, and the first response was lost
-}
-
-// Post sends a request and reads the response. It passes the response header to onHeader, which may
-// be nil.
-func Post(client *http.Client, req *http.Request, onHeader func(http.Header)) Reply {
-	resp, err := client.Do(req)
-	if err != nil {
-		return Reply{Err: err}
-	}
-	defer resp.Body.Close()
-
-	if method := resp.Request.Method; method != http.MethodPost {
-		// The client has followed a redirect that turns POST into GET, so the server has not
-		// received the body even if it returns 200.
-		target := resp.Request.URL.Redacted()
-		return Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", target, method)}
-	}
-
-	if onHeader != nil {
-		onHeader(resp.Header)
-	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, MaxText))
-	// A bounded remainder is read so that the connection can be reused.
-	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10)
-
-	return Reply{
-		Status:     resp.StatusCode,
-		Text:       Text(text),
-		RetryAfter: RetryAfter(resp.Header.Get("Retry-After"), time.Now()),
-	}
 }
 
 // Outcome classifies the reply by its status. A signal may refine the result from the text.

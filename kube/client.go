@@ -24,6 +24,8 @@ import (
 	"github.com/prometheus/common/config"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // Config holds the address of the API server and the settings for connecting to it.
@@ -57,6 +59,7 @@ func (c Config) REST() (*rest.Config, error) {
 		return nil, err
 	}
 	restConfig.UserAgent = "divvy"
+	restConfig.Wrap(httpauth.GuardTransport)
 	return restConfig, nil
 }
 

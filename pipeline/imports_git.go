@@ -6,11 +6,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,7 +17,6 @@ import (
 	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
 	gitssh "github.com/go-git/go-git/v5/plumbing/transport/ssh"
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"golang.org/x/net/http/httpproxy"
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -108,7 +105,14 @@ func (a *gitArguments) Validate() error {
 
 // buildSource converts the arguments to a gitclone.Source, reading key and certificate files.
 func (a gitArguments) buildSource() (gitclone.Source, error) {
-	s := gitclone.Source{URL: a.Repository, Revision: a.Revision, Insecure: a.TLS.Insecure}
+	s := gitclone.Source{
+		URL:      a.Repository,
+		Revision: a.Revision,
+		ProxyURL: a.ProxyURL,
+		NoProxy:  a.NoProxy,
+		Insecure: a.TLS.Insecure,
+	}
+
 	var errs []error
 	read := func(text, file string) []byte {
 		if text != "" || file == "" {
@@ -136,34 +140,7 @@ func (a gitArguments) buildSource() (gitclone.Source, error) {
 			s.Auth = auth
 		}
 	}
-
-	proxy, err := a.findProxy()
-	errs = append(errs, err)
-	if proxy != nil {
-		s.ProxyURL = proxy.String()
-	}
 	return s, errors.Join(errs...)
-}
-
-// findProxy returns proxy_url if it applies to the repository, or else nil.
-func (a gitArguments) findProxy() (*url.URL, error) {
-	endpoint, err := transport.NewEndpoint(a.Repository)
-	if err != nil {
-		return nil, err
-	}
-
-	to := &url.URL{Scheme: endpoint.Protocol, Host: endpoint.Host}
-	if endpoint.Port != 0 {
-		to.Host += ":" + strconv.Itoa(endpoint.Port)
-	}
-
-	// SSH can use only SOCKS5, and httpproxy has proxies only for HTTP.
-	if to.Scheme == "ssh" && strings.HasPrefix(a.ProxyURL, "socks5") {
-		to.Scheme = "https"
-	}
-
-	proxies := httpproxy.Config{HTTPProxy: a.ProxyURL, HTTPSProxy: a.ProxyURL, NoProxy: a.NoProxy}
-	return proxies.ProxyFunc()(to)
 }
 
 // A gitImport is a running import.git. It starts with the files from a previous run, so that an

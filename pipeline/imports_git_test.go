@@ -111,25 +111,9 @@ func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 	}
 }
 
-func TestGitProxyAppliesToHTTPAndSSH(t *testing.T) {
-	const socks, web = "socks5://proxy.example.org:1080", "http://proxy.example.org:3128"
-
-	f := func(repository, proxy, noProxy, want string) {
-		t.Helper()
-		source, err := gitArguments{Repository: repository, ProxyURL: proxy, NoProxy: noProxy}.buildSource()
-		if err != nil || source.ProxyURL != want {
-			t.Errorf("%s with no_proxy %q: got %q, %v; want %q", repository, noProxy, source.ProxyURL, err, want)
-		}
+func TestGitSourceHasTheProxySettings(t *testing.T) {
+	source, err := gitArguments{ProxyURL: "http://proxy.example.org", NoProxy: "example.org"}.buildSource()
+	if err != nil || source.ProxyURL != "http://proxy.example.org" || source.NoProxy != "example.org" {
+		t.Errorf("got %+v, %v", source, err)
 	}
-
-	f("https://git.example.org/modules", "", "", "")
-	f("https://git.example.org/modules", web, "", web)
-	f("https://git.example.org/modules", web, "example.org:443", "")
-	f("http://git.example.org:8080/modules", web, "example.org:8080", "")
-	f("https://[2001:db8::1]:8443/modules", web, "2001:db8::/32", "")
-	f("git@git.example.org:team/modules", socks, "", socks)
-	f("ssh://git@git.example.org:2222/modules", socks, "", socks)
-	f("ssh://git@git.example.org:2222/modules", socks, "example.org", "")
-	f("git@git.example.org:team/modules", web, "", "")
-	f("/srv/modules", socks, "", "")
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
-	"unsafe"
 
 	"github.com/prometheus/common/config"
 )
@@ -61,21 +59,4 @@ func buildTLSConfig(ctx context.Context, c *config.TLSConfig, options ...config.
 	}
 	out.CipherSuites, err = ParseCipherSuites(strings.Split(names, ","))
 	return out, err
-}
-
-// defaultClientOptions is the first byte of the options with which the library starts each client.
-//
-// No public API serves: blackbox_exporter and Prometheus' discoverers create their own clients, and
-// accept no options for them. It can go when config.TLSConfig has cipher suites.
-//
-//go:linkname defaultClientOptions github.com/prometheus/common/config.defaultHTTPClientOptions
-var defaultClientOptions byte
-
-// ApplyCipherSuitesInLibraries makes every HTTP client of prometheus/common follow SetCipherSuites,
-// not only those of NewClient. Call it before the first client is created.
-func ApplyCipherSuitesInLibraries() {
-	// The option is a function that changes a struct of an unexported type.
-	option := reflect.ValueOf(config.WithNewTLSConfigFunc(buildTLSConfig))
-	defaults := reflect.NewAt(option.Type().In(0).Elem(), unsafe.Pointer(&defaultClientOptions))
-	option.Call([]reflect.Value{defaults})
 }

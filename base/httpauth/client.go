@@ -7,14 +7,20 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// NewClient is like config.NewClientFromConfig, with the suites of SetCipherSuites. With OAuth2, the
-// client fetches a new token after a response with 401 and repeats the request, because a token may
-// be revoked before it expires.
+// NewClient is like config.NewClientFromConfig, with the suites of SetCipherSuites and with
+// CheckRedirect. With OAuth2, the client fetches a new token after a response with 401 and repeats
+// the request, because a token may be revoked before it expires.
 func NewClient(cfg config.HTTPClientConfig, name string, options ...config.HTTPClientOption) (*http.Client, error) {
+	cfg.OAuth2 = guardTokenRequests(cfg.OAuth2)
 	options = append(slices.Clip(options), config.WithNewTLSConfigFunc(buildTLSConfig))
 	client, err := config.NewClientFromConfig(cfg, name, options...)
-	if err != nil || cfg.OAuth2 == nil {
-		return client, err
+	if err != nil {
+		return nil, err
+	}
+
+	client.CheckRedirect = ChooseRedirectPolicy(cfg.FollowRedirects)
+	if cfg.OAuth2 == nil {
+		return client, nil
 	}
 
 	client.Transport = RenewAfter401(client.Transport, func() (http.RoundTripper, error) {

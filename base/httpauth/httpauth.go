@@ -1,6 +1,6 @@
 // Package httpauth turns the configuration of Prometheus' HTTP client into header fields and a TLS
 // configuration, for clients that do not use net/http. For the others it adds what Prometheus'
-// client lacks.
+// client lacks, and has the policy for redirects that all clients share.
 package httpauth
 
 import (

@@ -18,7 +18,7 @@ func NewScrapeClient(cfg config.HTTPClientConfig, name string, dial config.DialC
 		return NewClient(cfg, name, config.WithDialContextFunc(dial))
 	}
 
-	client := &http.Client{Transport: &http.Transport{
+	transport := &http.Transport{
 		DialContext:         dial,
 		DisableCompression:  true,
 		ForceAttemptHTTP2:   cfg.EnableHTTP2,
@@ -28,10 +28,6 @@ func NewScrapeClient(cfg config.HTTPClientConfig, name string, dial config.DialC
 		TLSHandshakeTimeout: 10 * time.Second,
 		WriteBufferSize:     1 << 10, // requests are small
 		ReadBufferSize:      1 << 10, // reads of a body bypass the buffer
-	}}
-
-	if !cfg.FollowRedirects {
-		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
-	return client, nil
+	return &http.Client{Transport: transport, CheckRedirect: ChooseRedirectPolicy(cfg.FollowRedirects)}, nil
 }

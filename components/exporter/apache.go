@@ -10,6 +10,7 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -43,6 +44,7 @@ func openApache(env component.Env, a apacheArguments) (*exportercore.Source, err
 		return nil, err
 	}
 	e := collector.NewExporter(newKitLogger(env.Log), &collector.Config{ScrapeURI: a.URL, HostOverride: a.HostOverride, Insecure: a.Insecure})
+	httpauth.GuardField(e, "client")
 	return &exportercore.Source{Instance: host, Metrics: exportercore.NewMetricsHandler("apache_exporter", e, version.NewCollector("apache_http"))}, nil
 }
 

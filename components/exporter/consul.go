@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/prometheus/consul_exporter/pkg/exporter"
 
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/discovery/sdguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -89,6 +90,7 @@ func openConsul(env component.Env, a consulArguments) (*exportercore.Source, err
 		return nil, err
 	}
 
+	httpauth.GuardField(e, "client", "config", "HttpClient")
 	sdguard.InstallForConsul(e)
 	return &exportercore.Source{Instance: host, Metrics: exportercore.NewMetricsHandler("consul_exporter", e)}, nil
 }

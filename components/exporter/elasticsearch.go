@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -95,7 +96,7 @@ func (a *elasticsearchArguments) newClient() (*http.Client, error) {
 		}
 		t = config.NewBasicAuthRoundTripper(config.NewInlineSecret(b.Username), password, t)
 	}
-	return &http.Client{Timeout: a.Timeout, Transport: t}, nil
+	return &http.Client{Timeout: a.Timeout, Transport: t, CheckRedirect: httpauth.CheckRedirect}, nil
 }
 
 func openElasticsearch(env component.Env, a elasticsearchArguments) (*exportercore.Source, error) {

@@ -16,12 +16,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/exporters/connguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 func TestMain(m *testing.M) {
 	connguard.ReplaceDrivers() // as cmd/divvy does
+	httpauth.ConfigureLibraries()
 
 	goleak.VerifyTestMain(m,
 		// Third-party exporters leave connections open until their idle timeout.

@@ -60,6 +60,7 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
 	client.Timeout = a.Client.Timeout
+	client.CheckRedirect = checkVaultRedirect
 
 	return &vaultClient{
 		http:      client,
@@ -68,6 +69,24 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 		cloud:     defaultAWSEndpoints(),
 		namespace: cmp.Or(a.Namespace, os.Getenv("VAULT_NAMESPACE")),
 	}, nil
+}
+
+// checkVaultRedirect is httpauth.CheckRedirect, except that a standby server may name the active
+// one. It does so with status 307 and the same path, and the new URL must not give up TLS.
+func checkVaultRedirect(next *http.Request, before []*http.Request) error {
+	err := httpauth.CheckRedirect(next, before)
+	if !errors.Is(err, httpauth.ErrOtherOrigin) {
+		return err
+	}
+
+	// A proxy in front of the standby may have removed a prefix.
+	last := before[len(before)-1].URL
+	isSameCall := strings.HasPrefix(next.URL.Path, "/v1/") && strings.HasSuffix(last.Path, next.URL.Path)
+	isDowngrade := last.Scheme == "https" && next.URL.Scheme != "https"
+	if next.Response.StatusCode == http.StatusTemporaryRedirect && isSameCall && !isDowngrade {
+		return nil
+	}
+	return err
 }
 
 // vaultSocketHost stands for the Unix socket in URLs. No proxy is used for it.

@@ -132,6 +132,36 @@ func TestRemoteVaultLogsInByEveryMethod(t *testing.T) {
 	f("auth.custom {\n path = \"auth/special/login/here\"\n data = {\"a\" = \"b\"}\n}")
 }
 
+func TestRemoteVaultFollowsAStandbyToTheActiveServer(t *testing.T) {
+	active := newVault(t)
+	standby := &fakeVault{Server: httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, active.URL+r.RequestURI, http.StatusTemporaryRedirect)
+	}))}
+	t.Cleanup(standby.Close)
+
+	r := componenttest.Start(t, newRemoteVault, vaultBody(standby, "auth.userpass {\n username = \"me\"\n password = \"hush\"\n}"), nil)
+	componenttest.AwaitExport(r, hasUser("me"))
+}
+
+func TestVaultTokenFollowsNoOtherRedirect(t *testing.T) {
+	f := func(from string, status int, to string, want bool) {
+		t.Helper()
+		sent, _ := http.NewRequest(http.MethodGet, from, nil)
+		sent.Header.Set("X-Vault-Token", "hush")
+		next, _ := http.NewRequest(http.MethodGet, to, nil)
+		next.Response = &http.Response{StatusCode: status, Request: sent}
+		if err := checkVaultRedirect(next, []*http.Request{sent}); (err == nil) != want {
+			t.Errorf("%s to %s with status %d: %v", from, to, status, err)
+		}
+	}
+	f("https://a/prefix/v1/secret", http.StatusTemporaryRedirect, "https://b/v1/secret", true)
+	f("https://a/v1/secret", http.StatusFound, "https://a/moved", true)
+	f("https://a/v1/secret", http.StatusFound, "https://b/v1/secret", false)
+	f("https://a/v1/secret", http.StatusTemporaryRedirect, "http://b/v1/secret", false)
+	f("https://a/v1/secret", http.StatusTemporaryRedirect, "https://b/login", false)
+	f("https://a/v1/secret", http.StatusTemporaryRedirect, "https://b", false)
+}
+
 func TestRemoteVaultUsesASocketAndADirectoryOfAuthorities(t *testing.T) {
 	v, dir := newVault(t), t.TempDir()
 	socket, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // The code in vaultlogin*.go obtains the proof of identity that Vault's auth methods for AWS, Azure
@@ -36,7 +38,7 @@ func (e awsEndpoints) getMetadata(ctx context.Context, path string, header http.
 		return nil, err
 	}
 	req.Header = header
-	return sendRequest(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, req)
+	return sendRequest(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, CheckRedirect: httpauth.CheckRedirect}, req)
 }
 
 // sendRequest returns the body of a successful response.

@@ -102,6 +102,9 @@ func New(cfg Config, dial DialFunc) (*Client, error) {
 	}
 
 	library := *pool
+	if cfg.HTTP.FollowRedirects {
+		library.CheckRedirect = CheckRedirect
+	}
 	if cfg.Signer != nil {
 		library.Transport, err = cfg.Signer.WrapTransport(pool.Transport)
 		if err != nil {

@@ -27,11 +27,8 @@ func newLibraryClient(cfg Config, dial DialFunc) (*http.Client, error) {
 		return client, err
 	}
 
-	client = &http.Client{Transport: &deferredTransport{build: build}}
-	if !cfg.HTTP.FollowRedirects {
-		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	}
-	return client, nil
+	policy := httpauth.ChooseRedirectPolicy(cfg.HTTP.FollowRedirects)
+	return &http.Client{Transport: &deferredTransport{build: build}, CheckRedirect: policy}, nil
 }
 
 // hasInvalidPEM reports whether a certificate or key that is given as text is invalid.

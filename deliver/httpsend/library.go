@@ -5,12 +5,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/http1"
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/deliver"
 )
 
@@ -40,12 +40,6 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 		return deliver.Reply{Err: http1.ExplainAlert(err)}
 	}
 	defer resp.Body.Close()
-
-	if method := resp.Request.Method; method != http.MethodPost {
-		// The redirect has dropped the body, so no status confirms it.
-		err := fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)
-		return deliver.Reply{Err: err}
-	}
 
 	if r.OnHeader != nil {
 		for name, values := range resp.Header {
@@ -84,10 +78,11 @@ func shortenBody(body []byte) string {
 	return deliver.Text(body[:deliver.MaxText]) + " … " + deliver.Text(body[tailStart:])
 }
 
-// CheckExporterRedirect is the http.Client.CheckRedirect of the Collector's exporters.
-func CheckExporterRedirect(next *http.Request, before []*http.Request) error {
-	if next.Method != http.MethodPost || len(before) >= 10 {
-		return errors.New("the receiver redirects to this page, as for a login: correct endpoint or the credentials")
+// CheckRedirect is httpauth.CheckRedirect for writers and exporters. It also rejects a redirect that
+// drops the body, because the next status would confirm nothing.
+func CheckRedirect(next *http.Request, before []*http.Request) error {
+	if next.Method != http.MethodPost {
+		return errors.New("the receiver redirects to this page, as for a login: correct the URL or the credentials")
 	}
-	return nil
+	return httpauth.CheckRedirect(next, before)
 }

@@ -1,5 +1,5 @@
 // Package sdguard builds Prometheus' discoverers so that absent fields in a response do not crash
-// the process, and a slow server does not delay its shutdown.
+// the process, a slow server does not delay its shutdown, and credentials stay with their server.
 package sdguard
 
 import (
@@ -19,6 +19,7 @@ func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discovere
 		return nil, err
 	}
 
+	guardRedirects(config, d)
 	InstallForClouds(d)
 	InstallForConsul(d)
 	return Detach(d), nil

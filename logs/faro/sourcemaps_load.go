@@ -7,16 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/base/memory"
 )
 
@@ -37,7 +35,7 @@ func (l loader) loadMap(ctx context.Context, script, release string) (content []
 			}
 
 			if isRemote {
-				content, err = l.download(ctx, name, []string{"*"})
+				content, err = l.download(ctx, name, slices.Concat(l.Origins, []string{"*", location.getOrigin()}))
 			} else {
 				content, err = l.readFile(name)
 			}
@@ -106,45 +104,13 @@ func decodeDataURL(address string) ([]byte, error) {
 	return []byte(data), err
 }
 
-func checkOrigin(u *url.URL, origins []string) error {
-	matches := func(pattern string) bool { return matchOrigin(pattern, u) }
-	if !isHTTP(u.String()) || !slices.ContainsFunc(origins, matches) {
-		return fmt.Errorf("%s://%.100s is not in download_from_origins", u.Scheme, u.Host)
-	}
-	return checkHost(u.Hostname()) // a proxy would bypass the check of the dialer
-}
-
-func checkHost(host string) error {
-	if ip, err := netip.ParseAddr(host); err == nil && isMetadataAddress(ip) {
-		return fmt.Errorf("%s is the address of a metadata service", host)
-	}
-	return nil
-}
-
-// newTransport returns a transport that checks each request, also after a redirect. It keeps no
-// connection, because downloads are rare.
-func newTransport(origins []string) *http.Transport {
-	dialer := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-		host, _, _ := net.SplitHostPort(address)
-		return checkHost(host)
-	}}
-
-	proxy := func(r *http.Request) (*url.URL, error) {
-		if err := checkOrigin(r.URL, origins); err != nil {
-			return nil, err
-		}
-		return http.ProxyFromEnvironment(r)
-	}
-	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, Proxy: proxy}
-}
-
 func (l loader) download(ctx context.Context, address string, origins []string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}
 
-	client := &http.Client{Transport: newTransport(origins), Timeout: l.Timeout}
+	client := &http.Client{Transport: newTransport(origins), CheckRedirect: httpauth.CheckRedirect, Timeout: l.Timeout}
 	response, err := client.Do(request)
 	if err != nil {
 		l.Metrics.downloads.WithLabelValues("?").Inc()

@@ -2,11 +2,9 @@ package faro
 
 import (
 	"cmp"
-	"net/netip"
 	"net/url"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 	"text/template"
 )
@@ -32,6 +30,14 @@ func (l SourceMapLocation) expandPath(release string) (string, error) {
 	var out strings.Builder
 	err = t.Execute(&out, struct{ Release string }{release})
 	return out.String(), err
+}
+
+// getOrigin returns the pattern of a remote location's host. A release in it becomes a wildcard,
+// because the sender chooses it.
+func (l SourceMapLocation) getOrigin() string {
+	root, _ := l.expandPath("*")
+	_, authority, _ := splitOrigin(root)
+	return authority[strings.LastIndex(authority, "@")+1:] // without the user
 }
 
 // locateMap returns the file or URL of a script's map, or "" if l does not have it.
@@ -65,25 +71,23 @@ func isHTTP(address string) bool {
 // matchOrigin reports whether a URL fits a pattern such as "https://*.example.org/assets". The host
 // must match completely, and the path must begin with that of the pattern.
 func matchOrigin(pattern string, u *url.URL) bool {
+	scheme, host, prefix := splitOrigin(pattern)
+	return matchWildcards(scheme, u.Scheme) && matchWildcards(strings.ToLower(host), strings.ToLower(u.Host)) &&
+		matchWildcards("/"+prefix+"*", path.Clean("/"+u.Path))
+}
+
+func splitOrigin(pattern string) (scheme, host, prefix string) {
 	scheme, rest, hasScheme := strings.Cut(pattern, "://")
 	if !hasScheme {
 		scheme = "*"
 		rest = pattern
 	}
 
-	host, prefix, _ := strings.Cut(rest, "/")
-	return matchWildcards(scheme, u.Scheme) && matchWildcards(strings.ToLower(host), strings.ToLower(u.Host)) &&
-		matchWildcards("/"+prefix+"*", path.Clean("/"+u.Path))
+	host, prefix, _ = strings.Cut(rest, "/")
+	return scheme, host, prefix
 }
 
 func matchWildcards(pattern, text string) bool {
 	matches, _ := regexp.MatchString("^"+strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*")+"$", text)
 	return matches
-}
-
-// isMetadataAddress reports whether a cloud may serve the credentials of this machine at ip.
-func isMetadataAddress(ip netip.Addr) bool {
-	ip = ip.Unmap().WithZone("")
-	known := []string{"100.100.100.200", "168.63.129.16", "fd00:ec2::254", "fd20:ce::254"}
-	return ip.IsLinkLocalUnicast() || slices.Contains(known, ip.String())
 }

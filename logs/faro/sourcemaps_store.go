@@ -27,6 +27,7 @@ import (
 // Invariant: a file is read only below a configured location.
 // Invariant: any other download, including its redirects, goes to an allowed origin, and never to
 // the metadata service of a cloud.
+// Invariant: a download goes to a public address, unless the configuration names its host.
 
 // A Frame is a call in a stack trace, as Faro encodes it.
 type Frame struct {

@@ -107,8 +107,6 @@ func TestOriginsMatchWholeHosts(t *testing.T) {
 	f("http://localhost:*", "http://localhost:3000/a.js", true)
 	f("https://example.org/js/", "https://example.org/js/../admin", false)
 	f("*", "file:///a.js", false)
-	f("*", "http://169.254.169.254/", false)
-	f("*", "http://[::ffff:169.254.169.254]/", false)
 }
 
 func FuzzMap(f *testing.F) {

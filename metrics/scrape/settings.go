@@ -2,7 +2,6 @@ package scrape
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -109,25 +108,21 @@ func newClient(cfg *Config) (*http.Client, error) {
 		return nil, err
 	}
 
-	if client.CheckRedirect == nil && cfg.IsPrivate != nil {
+	if cfg.HTTP.FollowRedirects && cfg.IsPrivate != nil {
 		client.CheckRedirect = rejectPrivateRedirects(cfg.IsPrivate)
 	}
 	return client, nil
 }
 
-// rejectPrivateRedirects returns a redirect policy that rejects a private address, unless it is the
-// target's own.
+// rejectPrivateRedirects returns httpauth.CheckRedirect, but also rejects a private address unless
+// it is the target's own.
 func rejectPrivateRedirects(isPrivate func(addr string) bool) func(*http.Request, []*http.Request) error {
 	return func(next *http.Request, via []*http.Request) error {
 		addr := net.JoinHostPort(next.URL.Hostname(), cmp.Or(next.URL.Port(), "80"))
 		if isPrivate(addr) && next.URL.Host != via[0].URL.Host {
 			return fmt.Errorf("the target redirects to %s, the collector's in-memory address", addr)
 		}
-
-		if len(via) >= 10 { // as without this function
-			return errors.New("stopped after 10 redirects")
-		}
-		return nil
+		return httpauth.CheckRedirect(next, via)
 	}
 }
 

@@ -55,7 +55,7 @@ func (e *zipkinExporter) Start(ctx context.Context, host component.Host) (err er
 		return err
 	}
 
-	e.client.CheckRedirect = httpsend.CheckExporterRedirect
+	e.client.CheckRedirect = httpsend.CheckRedirect
 	return nil
 }
 

@@ -55,7 +55,7 @@ func (e *httpExporter) Start(ctx context.Context, host component.Host) (err erro
 		return err
 	}
 
-	e.client.CheckRedirect = httpsend.CheckExporterRedirect
+	e.client.CheckRedirect = httpsend.CheckRedirect
 	return nil
 }
 

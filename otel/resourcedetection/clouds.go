@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // get sends a GET request and returns the response body.
@@ -56,7 +58,8 @@ func getJSON(ctx context.Context, c *http.Client, url string, to any) error {
 // services.
 func newDirectClient() *http.Client {
 	dialer := &net.Dialer{Timeout: 2 * time.Second}
-	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}
+	return &http.Client{Transport: transport, CheckRedirect: httpauth.CheckRedirect}
 }
 
 // readMetadata decodes a JSON or YAML document of the metadata service. The clouds share its

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 const serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount/"
@@ -53,7 +55,8 @@ func (p *detection) newOpenShiftClient(ctx context.Context, address string) (*ht
 	}
 
 	tlsConfig, err := settings.LoadTLSConfig(ctx)
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: tlsConfig}}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: tlsConfig}
+	client := &http.Client{Transport: transport, CheckRedirect: httpauth.CheckRedirect}
 	return client, http.Header{"Authorization": {"Bearer " + token}}, err
 }
 

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -31,12 +32,15 @@ type Source struct {
 	URL      string // any address that git clone accepts
 	Revision string // a tag, branch or commit, tried in that order; HEAD is the default branch
 
-	Auth     transport.AuthMethod // nil: none
+	Auth     transport.AuthMethod // nil: none; over HTTP, only the origin of URL gets it
 	ProxyURL string               // "" uses the proxy from the environment
+	NoProxy  string               // hosts that use no proxy at all; only with ProxyURL
 
 	// TLS settings for HTTPS. Certificates and keys are PEM-encoded.
 	Insecure            bool // accepts every certificate
 	CA, ClientCert, Key []byte
+
+	transport http.RoundTripper // replaces the network in tests
 }
 
 // A Copy is a checkout of a Source on disk. It is not safe for concurrent use.
@@ -149,12 +153,11 @@ func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, st
 		URLs: []string{s.URL},
 	})
 	list, err := remote.ListContext(ctx, &git.ListOptions{
-		Auth:            s.Auth,
+		Auth:            s.newLogin(ctx),
 		InsecureSkipTLS: s.Insecure,
 		CABundle:        s.CA,
 		ClientCert:      s.ClientCert,
 		ClientKey:       s.Key,
-		ProxyOptions:    s.buildProxyOptions(ctx),
 	})
 	if err != nil {
 		return "", "", fmt.Errorf("list revisions: %w", err)
@@ -193,7 +196,7 @@ func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir strin
 
 	o := &git.CloneOptions{
 		URL:               s.URL,
-		Auth:              s.Auth,
+		Auth:              s.newLogin(ctx),
 		ReferenceName:     ref,
 		SingleBranch:      true,
 		Depth:             1,
@@ -203,7 +206,6 @@ func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir strin
 		CABundle:          s.CA,
 		ClientCert:        s.ClientCert,
 		ClientKey:         s.Key,
-		ProxyOptions:      s.buildProxyOptions(ctx),
 	}
 
 	if ref != "" {

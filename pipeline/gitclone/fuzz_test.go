@@ -16,7 +16,6 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/transport/client"
-	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
 
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
@@ -41,11 +40,13 @@ func (all gitServers) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // fetchFrom fetches with servers as the only transport, so that submodules reach no other.
 func fetchFrom(t *testing.T, servers gitServers) (*Copy, error) {
+	installConnectors()
 	original := maps.Clone(client.Protocols)
 	defer maps.Copy(client.Protocols, original)
 	clear(client.Protocols)
-	client.InstallProtocol("http", githttp.NewClient(&http.Client{Transport: servers}))
+	client.InstallProtocol("http", original["http"])
 	c := newCopy(t, "http://127.0.0.1/repo.git", "HEAD")
+	c.Source.transport = servers
 	return c, c.Fetch(t.Context())
 }
 

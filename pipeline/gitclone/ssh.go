@@ -19,8 +19,8 @@ const sshDialerScheme = "divvy-ssh"
 
 var sshDialers sync.Map
 
-// registerSSHDialer adds the scheme to the registry of package proxy, at the first fetch over SSH.
-var registerSSHDialer = sync.OnceFunc(func() {
+// registerSSHScheme adds the scheme to the registry of package proxy, at the first fetch over SSH.
+var registerSSHScheme = sync.OnceFunc(func() {
 	proxy.RegisterDialerType(sshDialerScheme, func(u *url.URL, _ proxy.Dialer) (proxy.Dialer, error) {
 		if d, ok := sshDialers.Load(u.Host); ok {
 			return d.(sshDialer), nil
@@ -29,23 +29,22 @@ var registerSSHDialer = sync.OnceFunc(func() {
 	})
 })
 
-// buildProxyOptions returns the options for requests that end with ctx. The caller must cancel ctx.
-func (s Source) buildProxyOptions(ctx context.Context) transport.ProxyOptions {
-	if endpoint, err := transport.NewEndpoint(s.URL); err != nil || endpoint.Protocol != "ssh" {
-		return transport.ProxyOptions{URL: s.ProxyURL}
-	}
+// registerSSHDialer returns the options for a connection to server.
+func (l login) registerSSHDialer(server *transport.Endpoint) transport.ProxyOptions {
+	through, isDirect := l.findSSHProxy(server)
 
-	registerSSHDialer()
+	registerSSHScheme()
 	key := rand.Text()
-	sshDialers.Store(key, sshDialer{ctx, s.ProxyURL})
-	context.AfterFunc(ctx, func() { sshDialers.Delete(key) })
+	sshDialers.Store(key, sshDialer{l.ctx, through, isDirect})
+	context.AfterFunc(l.ctx, func() { sshDialers.Delete(key) })
 	return transport.ProxyOptions{URL: sshDialerScheme + "://" + key}
 }
 
 // An sshDialer closes its connections when ctx is done.
 type sshDialer struct {
 	ctx      context.Context
-	proxyURL string // "": that of the environment, if any
+	proxyURL *url.URL // nil: that of the environment, if any
+	isDirect bool     // no proxy is used
 }
 
 // DialContext ignores go-git's context, which is not derived from that of the fetch.
@@ -55,12 +54,10 @@ func (d sshDialer) DialContext(_ context.Context, network, address string) (net.
 
 func (d sshDialer) Dial(network, address string) (net.Conn, error) {
 	dial := proxy.Dial
-	if d.proxyURL != "" {
-		u, err := url.Parse(d.proxyURL)
-		if err != nil {
-			return nil, err
-		}
-		through, err := proxy.FromURL(u, proxy.Direct)
+	if d.isDirect {
+		dial = proxy.Direct.DialContext
+	} else if d.proxyURL != nil {
+		through, err := proxy.FromURL(d.proxyURL, proxy.Direct)
 		if err != nil {
 			return nil, err
 		}

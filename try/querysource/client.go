@@ -18,7 +18,6 @@ import (
 
 const (
 	maxResponseBytes = 64 << 20 // as for a file
-	maxRedirects     = 10       // as in net/http
 	maxPages         = 1000     // ends a list that never does
 
 	// A user waits for the command, so a failure is reported within seconds. Rate limits usually
@@ -45,19 +44,7 @@ func openClient(cfg Config, s server) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if httpConfig.FollowRedirects {
-		httpClient.CheckRedirect = checkRedirect
-	}
 	return &client{cfg: cfg, server: s, http: httpClient}, nil
-}
-
-// checkRedirect stays on the server, because the transport adds the credentials to each request.
-func checkRedirect(next *http.Request, earlier []*http.Request) error {
-	first := earlier[0].URL
-	if next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(earlier) >= maxRedirects {
-		return http.ErrUseLastResponse
-	}
-	return nil
 }
 
 func (c *client) reportProgress(format string, args ...any) {

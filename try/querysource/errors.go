@@ -72,7 +72,7 @@ func addRemedy(err error) error {
 	case status >= http.StatusBadRequest:
 		remedy = "see the server's log, and try again"
 	case status >= http.StatusMultipleChoices:
-		remedy = "redirects to another scheme, host or port are not followed; name the final URL, or give a token"
+		remedy = "name the final URL, or give a token"
 	default:
 		return err
 	}

@@ -186,12 +186,15 @@ func TestRedirectsStayOnTheServer(t *testing.T) {
 	var requests atomic.Int32
 	other := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) })
 
-	for _, location := range []string{rulerURL + "/?t=" + testToken, "https://127.0.0.1:1/", "/loop"} {
+	f := func(location, want string) {
+		t.Helper()
 		_, err := readFrom(t, []http.Handler{http.RedirectHandler(location, http.StatusFound), other}, grafanaURL)
-		if findStatus(err) != http.StatusFound || requests.Load() > 0 {
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, testToken) || requests.Load() > 0 {
 			t.Errorf("%s: got %v, and %d requests to the other server", location, err, requests.Load())
 		}
 	}
+	f(rulerURL+"/?t="+testToken, "redirects to "+rulerURL)
+	f("/loop", "after 10 redirects")
 
 	moved := http.RedirectHandler("/sub/api/dashboards/uid/d6", http.StatusFound)
 	if got := describeDrop(readWithFault(t, "/sub/api/dashboards/uid/d5", moved.ServeHTTP)); got != allFindings {

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/deliver"
 )
 
@@ -84,7 +85,7 @@ func (cfg Config) OpenClient(r Receiver, login Login, tenant string) (*http.Clie
 	}
 
 	transport := &queryTransport{client: c, login: login, tenant: cmp.Or(r.server.tenant, tenant)}
-	return &http.Client{Transport: transport, CheckRedirect: checkRedirect, Timeout: cfg.Timeout}, nil
+	return &http.Client{Transport: transport, CheckRedirect: httpauth.CheckRedirect, Timeout: cfg.Timeout}, nil
 }
 
 // A queryTransport adds headers to requests, and retries them.
@@ -140,9 +141,6 @@ func hideCredentials(resp *http.Response) {
 	const maxBytes = 64 << 10 // far more than an error message quotes
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBytes))
 	resp.Body.Close()
-	if next, err := resp.Location(); err == nil {
-		body = fmt.Appendf(nil, "a redirect to %s://%s, which is not followed", next.Scheme, next.Host)
-	}
 
 	_, token, _ := strings.Cut(resp.Request.Header.Get("Authorization"), " ")
 	_, password, _ := resp.Request.BasicAuth()

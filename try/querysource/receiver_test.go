@@ -1,6 +1,7 @@
 package querysource
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 	"testing/synctest"
 
 	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // postQuery returns the requests of one query to a server that responds with these statuses first.
@@ -43,6 +46,9 @@ func postQuery(t *testing.T, options, writerURL string, statuses ...int) (reques
 		defer client.CloseIdleConnections()
 
 		resp, err := client.PostForm(receiver.URL.String(), url.Values{"query": {"up"}})
+		if errors.Is(err, httpauth.ErrOtherOrigin) {
+			return
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,6 +70,7 @@ func TestLoginOfWriterStaysOnItsHost(t *testing.T) {
 	}
 	f("", "http://127.0.0.1:1/push", "Bearer writer|key|a|up")
 	f("", "http://127.0.0.1:1/push", "Bearer writer|key|a|up", http.StatusTemporaryRedirect)
+	f("", "http://127.0.0.1:1/push", "Bearer writer|key|a|up", http.StatusForbidden)
 	f("", "http://127.0.0.1:2/push", "||a|up")
 	f("", "https://127.0.0.1:1/push", "||a|up")
 	f(",token-env=X,tenant=b", "http://127.0.0.1:1/push", "Bearer own|key|b|up")

@@ -22,7 +22,7 @@ import (
 // Main runs the command line of this process, and exits.
 func Main(variant build.Variant) {
 	build.PublishVersion()
-	httpauth.ApplyCipherSuitesInLibraries()
+	httpauth.ConfigureLibraries()
 	os.Exit(execute(os.Args[1:], console{variant: variant, in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }
 

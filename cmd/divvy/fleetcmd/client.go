@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/divvy-collector/divvy/base/charset"
+	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
 // defaultAddr is the default listen address of divvy run.
@@ -196,7 +197,7 @@ func (c *apiClient) newHTTPClient() (*http.Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("use the flags for credentials: %w", err)
 	}
-	return promconfig.NewClientFromConfig(cfg, "divvy fleet")
+	return httpauth.NewClient(cfg, "divvy fleet")
 }
 
 // A statusError is a response with a status other than 200.
