@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/credentials"
+	"github.com/divvy-collector/divvy/cluster/member/roster"
 )
 
 const (
@@ -226,13 +227,22 @@ func TestOpenGossipGivesAStrangerNoData(t *testing.T) {
 			if _, err := stranger.gossip.list.Join([]string{ours.addr}); err != nil {
 				t.Fatal(err)
 			}
-			b.advanceTime(100 * time.Millisecond)
+			for range 10 {
+				b.advanceTime(100 * time.Millisecond)
+				if host := ours.Host("node-1"); host != "" || ours.View().Load().Size(time.Now()) > 1 {
+					t.Fatalf("the stranger at %q is a member", host)
+				}
+			}
 
-			for from, to := range map[*testNode]string{ours: "node-1", stranger: "node-0"} {
-				from.SendMessage(to, "component", []byte("data of "+from.cfg.Name))
-				_, err := from.Ask(b.t.Context(), to, "echo", []byte("data of "+from.cfg.Name))
+			for from, to := range map[*testNode]*testNode{ours: stranger, stranger: ours} {
+				// Even a wrong roster leaks nothing.
+				from.state.mergeEntries(roster.Message{Kind: roster.Send, Entries: to.Entries()[:1]})
+				data := []byte("data of " + from.cfg.Name)
+				from.SendMessage(to.cfg.Name, "component", data)
+
+				_, err := from.Ask(b.t.Context(), to.cfg.Name, "echo", data)
 				if err == nil || !strings.Contains(err.Error(), "401") {
-					t.Errorf("the query to %s: %v", to, err)
+					t.Errorf("the query to %s: %v", to.cfg.Name, err)
 				}
 			}
 
@@ -244,6 +254,21 @@ func TestOpenGossipGivesAStrangerNoData(t *testing.T) {
 	}
 	f(credentials.None)
 	f(credentials.None, theirSecret)
+}
+
+// Nodes that meet only in the gossip, as through a node of Alloy, form one cluster.
+func TestNodesWithTheSecretMeetInAnOpenGossip(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		alone := func(c *Config) {
+			withSecrets(credentials.None, ourSecret)(c)
+			c.Peers = nil
+		}
+		first, second := b.start("node-0", alone), b.start("node-1", alone)
+		if _, err := second.gossip.list.Join([]string{first.addr}); err != nil {
+			t.Fatal(err)
+		}
+		b.awaitConverged(healInterval+time.Second, "one cluster", 2, first, second)
+	})
 }
 
 // Where certificates authenticate the peers, a secret can be added in steps.

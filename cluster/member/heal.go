@@ -29,6 +29,8 @@ func (j *joiner) healPartitions(ctx context.Context) {
 			_ = j.client.syncEntries(ctx, addr)
 		}
 
+		j.confirmMembers(ctx)
+
 		// An exchange of entries repairs only the roster. memberlist has its own list of members.
 		if addr := j.state.pickUngossiped(living, round); addr != "" {
 			if _, err := j.joinGossip([]string{addr}); err != nil {

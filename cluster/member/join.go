@@ -194,6 +194,10 @@ func (j *joiner) joinPeer(ctx context.Context, addr string) error {
 	}
 
 	joined, joinErr := j.joinGossip([]string{addr})
+	if err != nil { // a foreign node names the divvy nodes only in the gossip
+		j.confirmMembers(ctx)
+	}
+
 	switch {
 	case err == nil || joined > 0:
 		return nil
@@ -202,6 +206,11 @@ func (j *joiner) joinPeer(ctx context.Context, addr string) error {
 			joinErr)
 	}
 	return err
+}
+
+// confirmMembers exchanges entries with the divvy nodes that only an open gossip knows. Strangers fail.
+func (j *joiner) confirmMembers(ctx context.Context) {
+	joinAny(ctx, j.state.listUnconfirmed(), j.client.syncEntries)
 }
 
 // formatJoinError returns an error's text on one line, without the URL and with a hint at the

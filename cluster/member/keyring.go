@@ -74,6 +74,9 @@ func (k *keyring) configureGossip(c *memberlist.Config) {
 	c.GossipVerifyOutgoing = k.initial[0] != credentials.None
 }
 
+// isGossipOpen reports whether the gossip admits clients that the routes reject.
+func (k *keyring) isGossipOpen() bool { return k.initial.IsOpen() && !k.accepts(credentials.None) }
+
 // listAccepted returns the secrets that the routes accept.
 func (k *keyring) listAccepted() credentials.List { return *k.routes.Load() }
 

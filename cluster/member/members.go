@@ -2,6 +2,7 @@ package member
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -30,6 +31,9 @@ func decodeMember(m *memberlist.Node) (gossipMember, roster.Entry) {
 }
 
 // recordMember stores the address and metadata of a member of the gossip.
+//
+// Anyone can write to an open gossip, and components send data to the addresses in the roster. Such a
+// member therefore enters the roster only by an exchange of entries, which needs the secret.
 func (s *clusterState) recordMember(peer *memberlist.Node) {
 	if peer.Name == s.cfg.Name {
 		s.mu.Lock()
@@ -41,7 +45,7 @@ func (s *clusterState) recordMember(peer *memberlist.Node) {
 	member, e := decodeMember(peer)
 	s.update(func(r *roster.Roster, now time.Time) {
 		s.members[peer.Name] = member
-		if member.instance != 0 {
+		if member.instance != 0 && !s.isGossipOpen {
 			r.Learn(now, e)
 		}
 		s.updateForeignLocked(now, peer.Name)
@@ -141,6 +145,20 @@ func (s *clusterState) pickUngossiped(living []roster.Entry, round int) string {
 		}
 	}
 	return pickRoundRobin(list, round)
+}
+
+// listUnconfirmed returns the addresses of the divvy nodes that only an open gossip knows.
+func (s *clusterState) listUnconfirmed() (addrs []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for name, member := range s.members {
+		isSame := func(e roster.Entry) bool { return e.Instance == member.instance }
+		if s.isGossipOpen && !member.isForeign() && !slices.ContainsFunc(s.roster.Named(name), isSame) {
+			addrs = append(addrs, member.addr)
+		}
+	}
+	return addrs
 }
 
 // withStates calls f with mu held.

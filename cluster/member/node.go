@@ -58,6 +58,7 @@ func Open(cfg Config) (*Node, error) {
 	needsSearch := cfg.Peers != nil || len(file.loadPeers()) > 0
 	var initial alloystate.Statement
 	n.state, initial = newClusterState(n.cfg, n.counters, needsSearch)
+	n.state.isGossipOpen = keys.isGossipOpen()
 	n.client = newPeerClient(n.cfg, n.state, n.liveness, keys)
 	n.server = newPeerServer(n.client, n.counters)
 	n.queue = newMessageQueue(cfg.Log, n.state.view, n.client.trySend)

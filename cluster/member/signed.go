@@ -22,7 +22,7 @@ import (
 //
 // Clear text needs a proof that such a peer is running: its signed reply to a challenge, which is a message
 // without content or sender. Later versions reject a challenge, and a recorded reply has another salt. The roster is
-// no proof, because an open gossip and replayed messages can write to it.
+// no proof, because replayed messages can write to it.
 const (
 	signingPurpose = "divvy cluster routes 1"
 

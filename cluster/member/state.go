@@ -22,6 +22,8 @@ type clusterState struct {
 	self     roster.Instance
 	updated  chan struct{} // capacity 1; signals that the roster may have actions
 
+	isGossipOpen bool // clients without credentials can write to the gossip
+
 	view     *cell.Cell[owner.View]
 	watched  *cell.Cell[[]roster.Entry]   // peers to keep a lifeline to
 	metadata atomic.Pointer[[]byte]       // this node's entry for the gossip
