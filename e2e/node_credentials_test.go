@@ -177,8 +177,8 @@ func TestClosingTheGossipCostsNoSlot(t *testing.T) {
 	from := c.startAndWarmUp(names...)
 	checkNote := func(want bool) {
 		t.Helper()
-		if codes, _ := c.node("a").listProblemCodes(); slices.Contains(codes, condition.PeerRoutesOpen) != want {
-			t.Errorf("the problems are %v", codes)
+		if _, status := c.node("a").get("/api/v0/fleet/status"); strings.Contains(status, string(condition.PeerRoutesOpen)) != want {
+			t.Errorf("the status is %s", status)
 		}
 	}
 	checkNote(true)

@@ -35,6 +35,8 @@ alloy:
   extraArgs:
     - --feature.component-shutdown-deadline=40s
     - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
+    # Other pods, and an Ingress, get only readiness and metrics unless the http block has a password.
+    - --server.http.restrict-clients
 
   # divvy derives its memory budget from the limit.
   resources:

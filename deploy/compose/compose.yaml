@@ -10,6 +10,7 @@ services:
       - /etc/alloy/config.alloy
       - --storage.path=/var/lib/alloy/data
       - --server.http.listen-addr=0.0.0.0:12345
+      - --server.http.allowed-hosts=localhost
       - --feature.component-shutdown-deadline=40s
     environment:
       METRICS_URL: ${METRICS_URL:-http://prometheus:9090/api/v1/write}

@@ -14,8 +14,8 @@ const clusterSteps = `
 For a cluster, copy %s and %s to each machine. Keep the secret out of version control.
 Replace HOST1,HOST2 by some of the machines, and run this on each:
 
-  divvy run --cluster.enabled --cluster.secret-file=%s \
-    --server.http.listen-addr=0.0.0.0:12345 --cluster.join-addresses=HOST1,HOST2 %s
+  divvy run --cluster.enabled --cluster.secret-file=%s --cluster.join-addresses=HOST1,HOST2 \
+    --server.http.listen-addr=0.0.0.0:12345 --server.http.restrict-clients %s
 `
 
 // newInitCommand returns divvy init.

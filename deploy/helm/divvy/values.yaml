@@ -329,8 +329,8 @@ rbac:
 
 # The cluster that the divvy pods form.
 cluster:
-  # Whether a pod needs a secret to join. During the rollout that changes this, old and new
-  # pods form separate clusters.
+  # Whether a pod needs a secret to join; false requires tls.enabled. During the rollout that
+  # changes this, old and new pods form separate clusters.
   useSecret: true
   # A Secret whose key "secret" has at least 16 bytes. Empty: Kubernetes generates one.
   existingSecret: ""
