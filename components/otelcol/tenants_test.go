@@ -99,7 +99,7 @@ func TestEveryProcessorAndConnectorKeepsTenantsApart(t *testing.T) {
 			b := newBackend(t)
 			config := tenantAuth + fmt.Sprintf(`otelcol.%s "x" { %s; output { metrics = OUT; logs = OUT; traces = OUT } }`, kind, arguments)
 			config = b.buildConfig(kind, forwardTenant, config)
-			if in.signal == "traces" && !testing.Short() {
+			if in.signal == "traces" && !testenv.IsShort(t) {
 				config = strings.Replace(config, "traces  = [otelcol."+kind+".x.input]", "traces = [otelcol.processor.tail_sampling.first.input]", 1)
 				config += strings.ReplaceAll(`; otelcol.processor.tail_sampling "first" { decision_wait = "1s"; policy { name = "all"; type = "always_sample" }
 					output { traces = [otelcol.`+kind+`.x.input] } }`, "; ", "\n")
@@ -193,7 +193,8 @@ func TestSamplerKeepsTenantsAcrossReloadAndCrash(t *testing.T) {
 		t.Skip("waits for decisions")
 	}
 
-	b, dir, crashed := newBackend(t), t.TempDir(), t.TempDir()
+	b := newBackend(t)
+	dir, crashed := t.TempDir(), t.TempDir()
 	n := startNode(t, dir, b.buildConfig("processor.tail_sampling", forwardTenant, samplerConfig("1h")))
 	sendEqualTraces(t, b.in)
 	if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil {
