@@ -1,13 +1,11 @@
 package scrape
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
-)
 
-// maxRedirects is the limit of net/http, which a client with its own policy has to apply itself.
-const maxRedirects = 10
+	"github.com/divvy-collector/divvy/base/httpauth"
+)
 
 // restrictToHost returns a copy of client that follows no redirect to another host. Such a redirect
 // would give the page of another namespace the labels of the target.
@@ -20,10 +18,8 @@ func restrictToHost(client *http.Client) *http.Client {
 				"scrape that host directly, or trust the namespace", next.URL.Host)
 		case client.CheckRedirect != nil:
 			return client.CheckRedirect(next, via)
-		case len(via) >= maxRedirects:
-			return errors.New("too many redirects")
 		}
-		return nil
+		return httpauth.CheckRedirect(next, via)
 	}
 	return &restricted
 }
