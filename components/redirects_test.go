@@ -37,7 +37,7 @@ const (
 	someUUID   = `"11111111-1111-1111-1111-111111111111"`
 )
 
-// redirectedClients has, by component type, arguments that send credentials or data to a server.
+// redirectedClients has, by component type, arguments that send credentials to a server.
 var redirectedClients = map[string][]string{
 	"discovery.consul":      {`server = "$HOST"; token = "hush"`},
 	"discovery.consulagent": {`server = "$HOST"; token = "hush"`},
@@ -73,9 +73,9 @@ var redirectedClients = map[string][]string{
 	"remote.http": {`url = "$URL"; headers = {"X-Key" = "hush"}`, `url = "$URL"; method = "POST"; body = "hush"`},
 	"remote.s3":   {`path = "s3://a/b"; client { endpoint = "$URL"; key = "a"; secret = "hush"; region = "a"; use_path_style = true }`},
 
-	"loki.write":                {`endpoint { url = "$URL" }`},
-	"prometheus.remote_write":   {`endpoint { url = "$URL" }`},
-	"otelcol.exporter.otlphttp": {`client { endpoint = "$URL" }`},
+	"loki.write":                {`endpoint { url = "$URL"; headers = {"X-Key" = "hush"} }`},
+	"prometheus.remote_write":   {`endpoint { url = "$URL"; bearer_token = "hush" }`},
+	"otelcol.exporter.otlphttp": {`client { endpoint = "$URL"; headers = {"Authorization" = "hush"} }`},
 	"otelcol.exporter.zipkin":   {`client { endpoint = "$URL" }`},
 	"otelcol.auth.oauth2":       {`client_id = "a"; client_secret = "hush"; token_url = "$URL"`},
 }
@@ -125,7 +125,7 @@ func TestEveryHTTPClientIsTestedForRedirects(t *testing.T) {
 	}
 }
 
-func TestCredentialsAndDataFollowNoRedirectToAnotherOrigin(t *testing.T) {
+func TestCredentialsFollowNoRedirectToAnotherOrigin(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers")
 	}

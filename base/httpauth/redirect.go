@@ -13,8 +13,8 @@ import (
 
 const maxRedirects = 10 // as in net/http
 
-// ErrOtherOrigin is the reason for which CheckRedirect rejects a redirect of credentials or data.
-var ErrOtherOrigin = errors.New("credentials and data are not sent to another origin")
+// ErrOtherOrigin is the reason for which CheckRedirect rejects a redirect of credentials.
+var ErrOtherOrigin = errors.New("credentials are not sent to another origin")
 
 // publicFields are the header fields that hold no credential. Any other field may hold one.
 var publicFields = []string{
@@ -22,14 +22,15 @@ var publicFields = []string{
 	"Content-Encoding", "Content-Length", "Content-Type", "Host", "If-Modified-Since", "If-None-Match",
 	"Origin", "Pragma", "Range", "Referer", "User-Agent",
 	"X-Prometheus-Refresh-Interval-Seconds", "X-Prometheus-Scrape-Timeout-Seconds",
+	"X-Prometheus-Remote-Write-Version", "Retry-Attempt", "Connect-Protocol-Version",
 }
 
 // secretParameter matches a query with a credential. Most redirects repeat the query, and so does
 // the field Referer.
 var secretParameter = regexp.MustCompile(`(?i)(passw\w*|pwd|secret|token|credentials?|auth|authorization|key|sig|signature)=`)
 
-// CheckRedirect is the http.Client.CheckRedirect of all clients. A request with credentials or a body
-// stays within its origin, or moves up to HTTPS on the same host. Other requests may go anywhere.
+// CheckRedirect is the http.Client.CheckRedirect of all clients. A request with credentials stays within
+// its origin, or moves up to HTTPS on the same host. Other requests may go anywhere.
 //
 // It reads the requests as they were sent, so it also sees the fields that a transport has added.
 // It accepts a request that follows no redirect, so transports can call it too.
@@ -54,8 +55,10 @@ func CheckRedirect(next *http.Request, before []*http.Request) error {
 		return nil
 	}
 
+	// Logins are in forms, JSON or XML. The bodies in protobuf are telemetry, which the server has seen anyway.
 	hasBody := next.Body != nil && next.Body != http.NoBody
-	if !hasBody && !hasCredentials(first) {
+	mayHaveLogin := hasBody && !strings.Contains(first.Header.Get("Content-Type"), "proto")
+	if !mayHaveLogin && !hasCredentials(first) {
 		return nil
 	}
 

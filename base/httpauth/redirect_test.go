@@ -65,7 +65,8 @@ func TestRedirectsOfOtherOriginsDependOnTheRequest(t *testing.T) {
 		}
 	}
 	f("module=a&author=b", http.Header{"Accept": {"*/*"}, "user-agent": {"a"}}, "", true)
-	f("", nil, "data", false)
+	f("", nil, "password=hush", false)
+	f("", http.Header{"Content-Type": {"application/x-protobuf"}, "X-Prometheus-Remote-Write-Version": {"0.1.0"}}, "data", true)
 	f("a=b&api_key=c", nil, "", false)
 	f("", http.Header{"Authorization": {"a"}}, "", false)
 	f("", http.Header{"Cookie": {"a=b"}}, "", false)
