@@ -22,7 +22,7 @@ func guardRedirects(config sd.Config, discoverer sd.Discoverer) {
 	case config.Name() == "openstack":
 		// Only a method value refers to the client. It points to its code and its receiver.
 		type methodValue struct {
-			code     uintptr
+			_        uintptr
 			receiver interface{ refresh() }
 		}
 		method := *(**methodValue)(d.FieldByName("refreshf").Addr().UnsafePointer())
