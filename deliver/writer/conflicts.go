@@ -28,7 +28,7 @@ func (qs *queueSet) checkAccount(h header) error {
 		return nil
 	}
 
-	own := s.Account.BuildOffer(qs.cfg.Cluster.getSelf(), h.Stream, qs.route.loadFault())
+	own := s.Account.BuildOffer(qs.cfg.Cluster.getSelf(), qs.qualify(h.Stream), qs.route.loadFault())
 	names := strings.Join(h.Account.ListConflicts(own), ", ")
 	qs.reportConflict(h.Account.Node, names)
 	if names != "" {

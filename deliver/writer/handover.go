@@ -341,7 +341,7 @@ func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment
 
 	// A stream may outlast a reload, so each request has the current settings.
 	settings := qs.settings.Load()
-	s.Account = settings.Account.BuildOffer(qs.cfg.Cluster.Self, s.Stream, fault)
+	s.Account = settings.Account.BuildOffer(qs.cfg.Cluster.Self, qs.qualify(s.Stream), fault)
 	s.Destination = qs.qualify(settings.Destination)
 	s.Sent = time.Now().UnixMilli()
 	return qs.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))

@@ -49,7 +49,7 @@ type header struct {
 	Total       int    `json:"total"`           // bytes of the batch
 	Tried       int64  `json:"tried,omitempty"` // see deliver.Endpoint.SentUpTo; 0: unknown
 
-	Account *account.Offer `json:"account,omitempty"` // salted with Stream; nil: the sender runs 0.6.0
+	Account *account.Offer `json:"account,omitempty"` // salted with the queue's prefix and Stream; nil: the sender runs 0.6.0
 }
 
 var errTruncated = errors.New("it is truncated")

@@ -63,6 +63,7 @@ func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	fx.http = &http.Server{Handler: http.HandlerFunc(fx.serve)}
 	listener := net.Listen("10.0.0.1:80")
 	go func() { _ = fx.http.Serve(listener) }()
+	t.Cleanup(func() { time.Sleep(time.Second) }) // net/http keeps a connection for 500 ms after an unread body
 	fx.cfg = Config{
 		Endpoints: []Endpoint{{URL: "http://10.0.0.1:80/loki/api/v1/push", Retry429: true, BatchWait: time.Second}},
 		Dir:       "log", FS: vfs.NewMem(), Drain: time.Minute, Dial: net.Dialer("10.0.0.2"),

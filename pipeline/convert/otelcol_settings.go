@@ -27,7 +27,11 @@ func listArguments(t reflect.Type) (list []argument) {
 	}
 
 	for f := range t.Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("alloy"), ",")
+		name, options, _ := strings.Cut(f.Tag.Get("alloy"), ",")
+		if options == "squash" { // only arguments that the Collector lacks are shared in this way
+			continue
+		}
+
 		key, ok := f.Tag.Lookup("collector")
 		if !ok {
 			key = name
