@@ -18,8 +18,9 @@ const (
 	NamespaceLabel = "namespace"
 
 	// EnforceNamespaceLabel is "true" for a target whose page cannot change its NamespaceLabel, even with
-	// honor_labels, and cannot redirect to another host.
-	EnforceNamespaceLabel = "__enforce_namespace__"
+	// honor_labels, and cannot redirect to another host. Its prefix keeps it out of the target's key, so
+	// nodes with and without it agree on the slots and continue each other's series.
+	EnforceNamespaceLabel = "__meta_enforce_namespace"
 
 	// TenantHeader names the tenant of a request, in canonical form.
 	TenantHeader = "X-Scope-Orgid"

@@ -61,6 +61,14 @@ func (id *identity) locator() owner.Locator {
 	return owner.Locator{Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place}
 }
 
+// findGeneration returns a number that changes whenever the series of the target may get other labels.
+func (id *identity) findGeneration(set *settings) uint64 {
+	if id.EnforcesNamespace {
+		return 2*set.generation + 1
+	}
+	return 2 * set.generation
+}
+
 func (id *identity) usesTLS() bool { return strings.HasPrefix(id.url, "https:") }
 
 // newIdentity applies settings to a discovered target. The key is derived from the discovered
@@ -101,6 +109,7 @@ func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*ide
 		return nil, err
 	}
 	id.Labels = public
+	id.EnforcesNamespace = found.Get(telemetry.EnforceNamespaceLabel) == "true"
 	id.Scope = public.Get(model.JobLabel) + "/" + public.Get(model.InstanceLabel)
 
 	if cfg.Here != nil && cfg.Here(found) {
@@ -288,7 +297,6 @@ func (id *identity) readFlags(lb *labels.Builder) error {
 	id.NHCB = read(nhcbLabel)
 	id.Classic = read(classicLabel)
 	id.Native = read(nativeLabel)
-	id.EnforcesNamespace = lb.Get(telemetry.EnforceNamespaceLabel) == "true"
 	id.keepsLastPage = lb.Get(LastPageLabel) == "true"
 	return errors.Join(errs...)
 }

@@ -143,7 +143,7 @@ func (h *handovers) cacheEndedSeries(req staleRequest, previous, current encoded
 	sink := &mutedSink{Sink: h.sink(), isMuted: true}
 	result := w.AppendPage(&scrapecache.Visit{
 		Rules:      &req.set.cfg.Rules,
-		Generation: req.set.generation,
+		Generation: req.id.findGeneration(req.set),
 		Target:     &req.id.Target,
 		Memory:     &req.t.cache,
 		Sink:       sink,

@@ -86,7 +86,7 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
 	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
 	visit := scrapecache.Visit{
 		Rules:      &j.set.cfg.Rules,
-		Generation: j.set.generation,
+		Generation: j.id.findGeneration(j.set),
 		Target:     &j.id.Target,
 		Memory:     &t.cache,
 		Sink:       j.sink,

@@ -328,7 +328,7 @@ func (c *Component) addTargets(i Instance) {
 var targetSettings = []string{
 	"__tenant_id__", "__scrape_interval__", "__scrape_timeout__", "__scrape_native_histograms__",
 	"__always_scrape_classic_histograms__", "__convert_classic_histograms_to_nhcb__",
-	"__path_exclude__", "__profile_path__", "__profile_path_prefix__", "__enforce_namespace__",
+	"__path_exclude__", "__profile_path__", "__profile_path_prefix__", "__meta_enforce_namespace",
 }
 
 // identifySettings returns the key of a target in c.targetSettings. Logs need no instance, so all

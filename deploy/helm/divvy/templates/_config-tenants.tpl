@@ -34,36 +34,36 @@ enforce_namespace  = true
 {{- end -}}
 {{- end -}}
 
-{{- include "divvy.config.ruleBlock" (dict "target_label" "__enforce_namespace__" "replacement" "true") -}}
+{{- include "divvy.config.ruleBlock" (dict "target_label" "__meta_enforce_namespace" "replacement" "true") -}}
 {{- range $label, $regex := $exemptions -}}
-{{- include "divvy.config.ruleBlock" (dict "source_labels" (list $label) "regex" $regex "target_label" "__enforce_namespace__" "replacement" "") -}}
+{{- include "divvy.config.ruleBlock" (dict "source_labels" (list $label) "regex" $regex "target_label" "__meta_enforce_namespace" "replacement" "") -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Rules for endpoints, after those above. An EndpointSlice can list any address. */}}
+{{/* Rules for endpoints, after those above. An EndpointSlice can list any address. Meta labels change no key. */}}
 {{- define "divvy.config.keepOwnPods" }}
 
 	rule {
 		source_labels = ["__meta_kubernetes_pod_ip"]
-		target_label  = "__tmp_ip"
+		target_label  = "__meta_address_ip"
 	}
 
 	rule {
-		source_labels = ["__enforce_namespace__", "__address__"]
+		source_labels = ["__meta_enforce_namespace", "__address__"]
 		regex         = "true;\\[?(.+?)\\]?:[0-9]+"
-		target_label  = "__tmp_ip"
+		target_label  = "__meta_address_ip"
 	}
 
 	rule {
 		// The address must be that of a pod in the Service's namespace.
 		source_labels = ["__meta_kubernetes_pod_ip"]
-		target_label  = "__tmp_ip"
+		target_label  = "__meta_address_ip"
 		action        = "keepequal"
 	}
 
 	rule {
 		// Another pod may have that address by now.
-		source_labels = ["__enforce_namespace__", "__meta_kubernetes_pod_phase"]
+		source_labels = ["__meta_enforce_namespace", "__meta_kubernetes_pod_phase"]
 		regex         = "true;(Succeeded|Failed)"
 		action        = "drop"
 	}
