@@ -57,7 +57,7 @@ func buildOffer(t *testing.T, node, exporter, arguments, auth, authArguments str
 		otlp := ensureSection(spec.values, []string{"protocol", "otlp"})
 		settings = buildBalancerStoreSettings(spec.values, otlp, spec.extensions)
 	}
-	return settings.Account.BuildOffer(node, "salt", account.NoFault)
+	return settings.Account.BuildOffer(node, "salt")
 }
 
 func TestAccountOfAnExporterHasItsAddressHeadersAndLogin(t *testing.T) {

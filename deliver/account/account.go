@@ -8,7 +8,7 @@
 // Invariant: a setting of the class Tenant never differs between the sender and the peer.
 //
 // Limitations: credentials from the environment, such as the role of a cloud instance, are not compared.
-// A token that has expired cannot be told from one that needs a correction.
+// A token that has expired looks wrong to a peer that has started or reloaded since.
 package account
 
 import (

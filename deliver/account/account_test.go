@@ -19,10 +19,14 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 )
 
-// compare checks the conflicts of the node shop, which has the fault, with the node bank.
+// compare checks the conflicts of the node shop, which has the fault and stops, with the node bank.
 func compare(t *testing.T, shop, bank Account, fault Fault, want string) {
 	t.Helper()
-	got := shop.BuildOffer("shop", "salt", fault).ListConflicts(bank.BuildOffer("bank", "salt", NoFault))
+	offer := shop.BuildOffer("shop", "salt")
+	offer.Fault = fault
+	offer.IsStopping = true
+
+	got := offer.ListConflicts(bank.BuildOffer("bank", "salt"))
 	if strings.Join(got, ", ") != want {
 		t.Errorf("with the fault %q, got the conflicts %q; want %q", fault, got, want)
 	}
@@ -50,8 +54,9 @@ func TestOnlyTheWrongPartOfAURLMayDiffer(t *testing.T) {
 	f("http://r/a", "http://s/b", UnknownHost, "")
 	f("http://r/a", "http://r/b", UnknownHost, "the path of url")
 	f("http://r:1/a", "https://r:2/a", WrongServer, "")
-	f("http://r:1/a", "http://r:2/b", WrongServer, "the path of url")
-	f("http://r/a", "http://r/b", Denied, "the path of url")
+	f("http://r:1/a", "http://r:2/b", WrongServer, "")
+	f("http://r/a", "http://r/b", WrongServer, "the path of url")
+	f("http://r/a", "http://r/b", Denied, "")
 	f("http://r?api_key=a", "http://r?api_key=b", UnknownPath, "the query of url")
 	f("http://r?accountID=1", "http://r?accountID=2", UnknownPath, "the query of url")
 	f("http://a:x@r", "http://a:y@r", NoFault, "")
@@ -146,13 +151,15 @@ func TestRenewedCredentialsAreOfTheSameAccount(t *testing.T) {
 // Nodes of different releases compare these bytes.
 func TestOfferIsStableAndHasOnlySaltedHashes(t *testing.T) {
 	a := Account{DescribeHeader("X-API-Key", "secret")}
-	text, _ := json.Marshal(a.BuildOffer("a", "salt", Denied))
+	offer := a.BuildOffer("a", "salt")
+	offer.Fault = Denied
+	text, _ := json.Marshal(offer)
 	const want = `{"node":"a","fault":"denied","digests":[{"name":"the header X-API-Key","class":"token","hash":"33ebfa6c5c86fb4e5446513a"}]}`
 	if string(text) != want {
 		t.Errorf("got %s", text)
 	}
 
-	if a.BuildOffer("a", "one", NoFault).Digests[0] == a.BuildOffer("a", "two", NoFault).Digests[0] {
+	if a.BuildOffer("a", "one").Digests[0] == a.BuildOffer("a", "two").Digests[0] {
 		t.Error("the salt has no effect")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // An Offer describes the Account of a node to a peer. Its JSON is part of the format of handovers.
@@ -13,6 +14,10 @@ type Offer struct {
 	Node    string   `json:"node"`
 	Fault   Fault    `json:"fault,omitempty"` // of these settings
 	Digests []digest `json:"digests"`
+
+	IsStopping   bool      `json:"stopping,omitempty"`
+	WorkedAt     time.Time `json:"worked_at,omitzero"` // when the receiver last accepted these settings
+	ConfiguredAt time.Time `json:"-"`                  // when the node got them
 }
 
 // A digest is a Setting without its value.
@@ -25,8 +30,8 @@ type digest struct {
 
 // BuildOffer returns the Offer of the given node, and reads the files of a for it. Two Offers are
 // comparable if they have the same salt, which should be random.
-func (a Account) BuildOffer(node, salt string, fault Fault) *Offer {
-	o := &Offer{Node: node, Fault: fault}
+func (a Account) BuildOffer(node, salt string) *Offer {
+	o := &Offer{Node: node}
 	for _, s := range a {
 		s = s.resolve()
 		if s.Value == "" {
@@ -52,15 +57,20 @@ func (o *Offer) ListConflicts(peer *Offer) (names []string) {
 	hasOtherHost := slices.ContainsFunc(differences, func(d digest) bool { return d.Class == Host })
 	hasLogin := slices.ContainsFunc(o.Digests, func(d digest) bool { return d.Class == User || d.Class == Token })
 
-	// Settings that fail too are no correction. A broken gateway may respond to all with 401 or 404.
+	// Settings that fail too are no correction: a broken gateway may respond to all with 401 or 404. Nor are
+	// those that were in use while these still worked.
 	fault := o.Fault
-	if peer.Fault != NoFault {
+	if peer.Fault != NoFault || o.WorkedAt.After(peer.ConfiguredAt) {
 		fault = NoFault
 	}
 
+	// A running node can wait for its URL, whose fault may be an outage.
+	mayMove := fault != NoFault && o.IsStopping
+	hasResponse := fault == Denied || fault == UnknownPath
+
 	mayDiffer := map[Class]bool{
-		Host:  fault != NoFault,
-		Path:  fault == UnknownPath || (fault == UnknownHost && hasOtherHost),
+		Host:  mayMove,
+		Path:  mayMove && (hasResponse || hasOtherHost),
 		Token: fault == Denied,
 		User:  fault == Denied && !hasLogin,
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/order"
 )
 
@@ -16,6 +17,14 @@ import (
 type conflicts struct {
 	mu     sync.Mutex
 	byNode map[string]condition.Condition // Since is the time of the latest rejection
+}
+
+// buildOffer describes the settings s of qs for a stream.
+func (qs *queueSet) buildOffer(s *Settings, stream string) *account.Offer {
+	o := s.Account.BuildOffer(qs.cfg.Cluster.getSelf(), qs.qualify(stream))
+	o.IsStopping = qs.stopping.Load() || qs.cfg.Cluster.isLeaving()
+	qs.route.describeSettings(o)
+	return o
 }
 
 // checkAccount returns an error unless the records of a stream may be sent with the settings of qs.
@@ -28,7 +37,7 @@ func (qs *queueSet) checkAccount(h header) error {
 		return nil
 	}
 
-	own := s.Account.BuildOffer(qs.cfg.Cluster.getSelf(), qs.qualify(h.Stream), qs.route.loadFault())
+	own := qs.buildOffer(s, h.Stream)
 	names := strings.Join(h.Account.ListConflicts(own), ", ")
 	qs.reportConflict(h.Account.Node, names)
 	if names != "" {

@@ -48,9 +48,10 @@ func (n *node) describeConflicts() (text string) {
 }
 
 func TestDataMovesOnlyWithinItsAccountOrToACorrection(t *testing.T) {
+	ways := []string{"stop", "relay"}
 	check := func(own string, status int, peer string, peerStatus int, wantConflict string) {
 		t.Helper()
-		for _, way := range []string{"stop", "relay"} {
+		for _, way := range ways {
 			for _, series := range []string{"/1", "shop/1"} {
 				runFleet(t, func(t *testing.T, f *fleet) {
 					a := f.startWithURL("a", own)
@@ -83,11 +84,48 @@ func TestDataMovesOnlyWithinItsAccountOrToACorrection(t *testing.T) {
 	check("http://r/?token=a", 503, "http://r/?token=b", 0, "differ in the query of url")
 	check("http://r/", 503, "http://other/", 0, "differ in the host of url")
 
-	check("http://r/typo", 404, "http://r/push", 0, "")
 	check("http://r/?token=a", 401, "http://r/?token=b", 0, "")
 	check("http://r/shop", 404, "http://r/bank", 404, "differ in the path of url")
-	check("http://r/shop", 401, "http://r/bank", 0, "differ in the path of url")
 	check("http://r/?tenant=shop", 404, "http://r/?tenant=bank", 0, "differ in the query of url")
+
+	ways = []string{"stop"}
+	check("http://r/typo", 404, "http://r/push", 0, "")
+	check("http://r/typo", 401, "http://r/push", 0, "")
+
+	ways = []string{"relay"}
+	check("http://r/shop", 404, "http://r/bank", 0, "differ in the path of url")
+	check("http://r/shop", 401, "http://r/bank", 0, "differ in the path of url")
+}
+
+// Settings that have worked side by side are of two accounts, whatever the receiver responds later.
+func TestOnlyNewerSettingsCorrectThoseThatHaveWorked(t *testing.T) {
+	check := func(own, peer string, status int) {
+		t.Helper()
+		for _, isNewer := range []bool{false, true} {
+			runFleet(t, func(t *testing.T, f *fleet) {
+				a := f.startWithURL("a", own)
+				b := f.startWithURL("b", peer)
+				f.wait(time.Second)
+				f.writeOnce("a", "/1")
+				f.wait(10 * time.Second)
+
+				f.failURLs(map[string]int{own: status})
+				if isNewer {
+					f.stop("b")
+					b = f.startWithURL("b", peer)
+				}
+				f.writeOnce("a", "/1")
+				f.wait(40 * time.Second)
+				f.stop("a")
+
+				if hasMoved := a.status().HandedOver > 0; hasMoved != isNewer {
+					t.Errorf("from %s (%d) to %s, which is newer: %t; moved: %t; b reports %q", own, status, peer, isNewer, hasMoved, b.describeConflicts())
+				}
+			})
+		}
+	}
+	check("http://r/shop", "http://r/bank", 404)
+	check("http://r/?token=a", "http://r/?token=b", 401)
 }
 
 func TestRolloutOfACorrectionLosesNothing(t *testing.T) {

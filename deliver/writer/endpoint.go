@@ -136,7 +136,7 @@ func (e *Endpoint) Configure(s Settings) {
 	e.quota.disk.SetLimit(s.Place.MaxBytes)
 
 	for _, qs := range e.sets {
-		qs.route.clearFault()
+		qs.route.recordNewSettings()
 	}
 	for _, r := range e.listRunners() {
 		r.Configure(s.Delivery)

@@ -333,15 +333,14 @@ func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
+	// A stream may outlast a reload, so each request has the current settings.
 	qs := h.set
-	fault := account.NoFault
-	if h.seeksCorrection {
-		fault = qs.route.loadFault()
+	settings := qs.settings.Load()
+	s.Account = qs.buildOffer(settings, s.Stream)
+	if !h.seeksCorrection {
+		s.Account.Fault = account.NoFault
 	}
 
-	// A stream may outlast a reload, so each request has the current settings.
-	settings := qs.settings.Load()
-	s.Account = settings.Account.BuildOffer(qs.cfg.Cluster.Self, qs.qualify(s.Stream), fault)
 	s.Destination = qs.qualify(settings.Destination)
 	s.Sent = time.Now().UnixMilli()
 	return qs.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))

@@ -56,7 +56,7 @@ func newQueueSet(shared *sharedState, prefix string, cfg deliver.Config, probe f
 		probe:       probe,
 		required:    make(chan struct{}),
 		stamper:     stamper{cluster: shared.cfg.Cluster, settings: &shared.settings},
-		route:       route{relayWanted: make(chan struct{}, 1)},
+		route:       route{relayWanted: make(chan struct{}, 1), configuredAt: time.Now()},
 		bundler:     bundler{cluster: shared.cfg.Cluster},
 		conflicts:   conflicts{byNode: map[string]condition.Condition{}},
 		quarantine:  quarantineState{pausedUntil: map[string]time.Time{}},

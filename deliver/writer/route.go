@@ -23,6 +23,8 @@ type route struct {
 	contact         order.Contact
 	accepted        acceptedRequest
 	fault           account.Fault // of the latest response
+	workedAt        time.Time     // when the receiver last accepted a request with the current settings
+	configuredAt    time.Time     // when they were set
 	repeatDebt      int           // see repeatCost
 	unanswered      time.Time     // start of the latest request of a side queue that got no response
 	probing         bool
@@ -49,6 +51,9 @@ func (r *route) recordResult(a deliver.Answer, start time.Time) {
 	r.recordFaultLocked(a)
 
 	isAccepted := a.Outcome == deliver.Taken || a.Outcome == deliver.Stored
+	if isAccepted && !start.Before(r.configuredAt) {
+		r.workedAt = start
+	}
 	if isAccepted && !start.Before(r.accepted.start) {
 		r.accepted = acceptedRequest{start: start, latency: time.Since(start)}
 		r.repeatDebt = max(r.repeatDebt-1, 0)
@@ -78,11 +83,24 @@ func (r *route) loadFault() account.Fault {
 	return r.fault
 }
 
-// clearFault forgets the fault of settings that have been replaced.
-func (r *route) clearFault() {
+// recordNewSettings forgets what the responses have shown about the previous settings.
+func (r *route) recordNewSettings() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.fault = account.NoFault
+	r.workedAt = time.Time{}
+	r.configuredAt = time.Now()
+}
+
+// describeSettings adds to o what the responses have shown about its settings.
+func (r *route) describeSettings(o *account.Offer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	o.Fault = r.fault
+	o.WorkedAt = r.workedAt
+	o.ConfiguredAt = r.configuredAt
 }
 
 func (r *route) loadAccepted() acceptedRequest {

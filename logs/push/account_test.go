@@ -10,7 +10,7 @@ import (
 func TestAccountHasTheTenantAndTheHeaders(t *testing.T) {
 	offer := func(tenant string) *account.Offer {
 		e := Endpoint{URL: "http://r", Tenant: tenant, Headers: map[string]string{"X-Dataset": tenant}}
-		return buildSettings(e).Account.BuildOffer(tenant, "salt", account.NoFault)
+		return buildSettings(e).Account.BuildOffer(tenant, "salt")
 	}
 
 	const want = "tenant_id, the header X-Dataset"

@@ -14,7 +14,7 @@ func TestAccountHasTheTenantHeaderAndTheCloudLogin(t *testing.T) {
 	f := func(endpointOf func(name string) Endpoint, want string) {
 		t.Helper()
 		offer := func(name string) *account.Offer {
-			return buildSettings(endpointOf(name).withDefaults()).Account.BuildOffer(name, "salt", account.NoFault)
+			return buildSettings(endpointOf(name).withDefaults()).Account.BuildOffer(name, "salt")
 		}
 		if got := strings.Join(offer("shop").ListConflicts(offer("bank")), ", "); got != want {
 			t.Errorf("got the conflicts %q; want %q", got, want)

@@ -10,7 +10,7 @@ import (
 func TestAccountHasTheHeaders(t *testing.T) {
 	offer := func(tenant string) *account.Offer {
 		e := Endpoint{URL: "http://r", Headers: map[string]string{"X-Dataset": tenant}}
-		return buildSettings(e).Account.BuildOffer(tenant, "salt", account.NoFault)
+		return buildSettings(e).Account.BuildOffer(tenant, "salt")
 	}
 
 	const want = "the header X-Dataset"
