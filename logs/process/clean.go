@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -179,7 +180,7 @@ func (s *luhnStage) redactCards(l *line, dst, text []byte) []byte {
 			card := s.cardNumberLen(text[i:end])
 			if card > 0 {
 				dst = append(dst, s.replacement...)
-				l.masks.add(text[i:i+card], []byte(s.replacement))
+				l.masks.add(text[i:i+card], []byte(cmp.Or(s.replacement, "*"))) // an empty one would keep exact copies
 				i += card
 				continue
 			}

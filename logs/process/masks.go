@@ -55,7 +55,7 @@ func (m *maskSet) clone() maskSet { return maskSet{maps.Clone(m.replacements), m
 // maskString returns value with the recorded texts replaced.
 func (m *maskSet) maskString(value string) string {
 	if replacement, ok := m.replacements[value]; ok {
-		return replacement
+		return cmp.Or(replacement, value) // a text that is extracted and then deleted from the line has only moved
 	}
 	if len(m.replacements) <= fewMasks && !m.occursIn(value) {
 		return value

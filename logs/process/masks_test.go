@@ -57,6 +57,11 @@ func TestEarlierValuesDoNotUnmaskTheLine(t *testing.T) {
 	f(`{"msg":"pw=*","_entry":"{\"msg\":\"pw=*\",\"list\":[\"hunter2\"]}"}`, Pack{Labels: []string{"msg"}})
 }
 
+func TestDeletedTextStaysInTheLabelThatItHasMovedTo(t *testing.T) {
+	extract := Regex{Expression: `^(?P<level>\w+) `}
+	newChecker(t, extract, asLabels("level"), Replace{Expression: `^(\w+) `})(`{level="ERROR"}  disk`, "ERROR disk")
+}
+
 func TestOnlyCopiesAreMasked(t *testing.T) {
 	f := func(mask Replace, line, want string) {
 		t.Helper()
