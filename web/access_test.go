@@ -120,6 +120,9 @@ func TestNamesOfOtherSitesAreRejected(t *testing.T) {
 
 	s = newGuardedServer(t, func(c *Config) { c.Hosts = listener.Hosts{Allowed: []string{"proxy.example"}} })
 	f(200, overLoopback, "POST proxy.example/-/reload", browser, "Origin: https://proxy.example")
+	f(200, overLoopback, "POST 127.0.0.1/-/reload", browser, "Origin: http://proxy.example")
+	f(403, overLoopback, "POST 127.0.0.1/-/reload", browser, "Origin: http://other.example")
+	f(403, overLoopback, "POST 127.0.0.1/-/reload", browser, "Origin: null")
 	f(200, overNetwork, "GET proxy.example:8443"+apiPath, browser)
 	f(403, overNetwork, "GET other.example"+apiPath, browser)
 	f(200, overNetwork, "GET divvy.svc/api/v0/fleet/scale")

@@ -70,14 +70,18 @@ func isMonitor(r *http.Request) bool {
 // isCrossOrigin reports whether a browser has marked r as a request by a page of another origin.
 // Unlike http.CrossOriginProtection, it covers GET. Browsers send Sec-Fetch-Site only to loopback
 // and over HTTPS, so elsewhere an image or a link has no mark; its page cannot read the response.
-func isCrossOrigin(r *http.Request) bool {
+func (h Hosts) isCrossOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site != "same-origin" && site != "none"
 	}
 
 	origin := r.Header.Get("Origin")
 	_, host, _ := strings.Cut(origin, "://")
-	return origin != "" && !strings.EqualFold(host, r.Host)
+
+	// A proxy may have replaced Host with divvy's address. Other ports of localhost are other sites.
+	isListed := func(entry string) bool { return trimHost(entry) == trimHost(host) }
+	isProxy := trimHost(host) != "localhost" && slices.ContainsFunc(h.Allowed, isListed)
+	return origin != "" && !strings.EqualFold(host, r.Host) && !isProxy
 }
 
 // IsLink reports whether r opens a page in a window of its own, as a click on a link does.
@@ -118,10 +122,11 @@ func (g SiteGuard) check(r *http.Request) error {
 	}
 
 	switch {
-	case !isCrossOrigin(r), isMonitorPath && IsLink(r):
+	case !g.Hosts.isCrossOrigin(r), isMonitorPath && IsLink(r):
 		return nil
 	case g.IsShared != nil && g.IsShared(r):
 		return nil
 	}
-	return errors.New("a page of another site has sent this request: enter the address in the browser instead")
+	return errors.New("a page of another site has sent this request: enter the address in the browser instead, " +
+		"or list the name of your proxy in --server.http.allowed-hosts")
 }
