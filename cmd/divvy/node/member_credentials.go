@@ -24,7 +24,7 @@ const secretVariable = "DIVVY_CLUSTER_SECRET_FILE"
 func (c *ClusterConfig) readSecrets() (credentials.List, error) {
 	content, err := os.ReadFile(c.SecretFile)
 	if err != nil {
-		return nil, fmt.Errorf("read --cluster.secret-file: %w", err)
+		return nil, fmt.Errorf("read --cluster.secret-file or $%s: %w", secretVariable, err)
 	}
 
 	list, err := credentials.Parse(content)
@@ -63,7 +63,7 @@ func (c *ClusterConfig) checkClosed(listen netip.AddrPort) error {
 	}
 
 	return fmt.Errorf("any client that reaches port %d could join this cluster and get its data. Create a secret with\n\n"+
-		"  head -c 32 /dev/urandom | base64 > cluster.secret\n\n"+
+		"  (umask 077; head -c 32 /dev/urandom | base64 > cluster.secret)\n\n"+
 		"copy it to all nodes, and set --cluster.secret-file=cluster.secret or $%s; or use --cluster.enable-tls.\n"+
 		"To join running nodes of Alloy, or of divvy without a secret, see divvy doc cluster-settings",
 		listen.Port(), secretVariable)
