@@ -9,8 +9,12 @@ import (
 )
 
 // OS returns the real file system. Files are created with mode 0600 and directories with 0700, so
-// that only divvy's user can read them.
-func OS() FS { return osFS{} }
+// that only divvy's user can read them. Changes time out as described at WithTimeout.
+func OS() FS { return storageDisk }
+
+// storageDisk is shared by the process, so that only the first writer waits for a stalled disk, and
+// no component's change can overtake that of its predecessor.
+var storageDisk = WithTimeout(osFS{})
 
 type osFS struct{}
 

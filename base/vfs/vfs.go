@@ -8,6 +8,9 @@
 // Invariant: a crash leaves a prefix of the writes to each file, including every write that
 // returned nil. Mem.PowerCut describes the possible results of a power cut.
 //
+// Invariant: no file is written through a memory mapping. On a stalled disk, a thread would wait in
+// a page fault without releasing its Go processor, and stop the whole process.
+//
 // Invariant: both file systems pass vfstest.TestFS.
 //
 // It is not a general file system: it cannot list subdirectories, truncate files or set
@@ -60,7 +63,7 @@ type Handle interface {
 // File is an open file. Reads and writes at different offsets may run concurrently.
 type File interface {
 	io.ReaderAt
-	// WriteAt is one write(2). After it returns nil, the data survives kill -9.
+	// WriteAt writes in ascending order. After it returns nil, the data survives kill -9.
 	io.WriterAt
 	Handle
 	// Size returns the length in bytes.

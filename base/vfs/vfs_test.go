@@ -4,9 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path"
-	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -138,36 +136,5 @@ func TestDeletedDirectoryLeavesOpenFiles(t *testing.T) {
 	}
 	if _, err := m.List("a/b"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("list the directory: %v", err)
-	}
-}
-
-// Data stored in a mapping is visible to other readers of the file. A store to a truncated file
-// returns an error and does not crash.
-func TestMappingWritesThroughToFile(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "f")
-	f, err := vfs.OS().Create(name, true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.WriteAt(make([]byte, 5000), 0); err != nil {
-		t.Fatal(err)
-	}
-	m, err := f.(vfs.Mapper).Map(5000)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
-	if err := m.Store([]byte("here"), 4096); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := os.ReadFile(name); err != nil || len(got) != 5000 || string(got[4096:4100]) != "here" {
-		t.Errorf("%d bytes, %v", len(got), err)
-	}
-	if err := os.Truncate(name, 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := m.Store([]byte("gone"), 4096); err == nil {
-		t.Error("no error though the file is empty")
 	}
 }

@@ -1,7 +1,9 @@
 package queue
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"sync"
 
 	"github.com/divvy-collector/divvy/base/vfs"
@@ -35,12 +37,11 @@ type cursorFile struct {
 	dir   *directory
 	index *index
 
-	mu      sync.Mutex   // held during writes, and to call the methods whose names end in Locked
-	file    vfs.File     // nil: not open
-	mapping *vfs.Mapping // of both slots, for writes without a system call; nil: not mapped
-	cur     cursor       // the latest cursor written
-	synced  bool         // cur is synced, so the next write goes to the other slot
-	damaged bool         // the file must be quarantined before it is written
+	mu      sync.Mutex // held during writes, and to call the methods whose names end in Locked
+	file    vfs.File   // nil: not open
+	cur     cursor     // the latest cursor written
+	synced  bool       // cur is synced, so the next write goes to the other slot
+	damaged bool       // the file must be quarantined before it is written
 }
 
 func newCursorFile(dir *directory, x *index, found *recovery) *cursorFile {
@@ -103,7 +104,8 @@ func (f *cursorFile) writeIfDue() error {
 func (f *cursorFile) openLocked() error {
 	name := f.dir.filePath("cursor")
 	if f.damaged {
-		if err := f.dir.fs.Rename(name, f.dir.filePath("cursor.damaged")); err != nil {
+		err := f.dir.fs.Rename(name, f.dir.filePath("cursor.damaged"))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an attempt that timed out may have succeeded
 			return err
 		}
 		f.damaged = false
@@ -144,27 +146,13 @@ func (f *cursorFile) writeSlotLocked(watermark uint64) error {
 		c.generation++ // the same slot again
 	}
 
-	if err := f.storeLocked(c); err != nil {
+	if _, err := f.file.WriteAt(c.encode(), c.offset()); err != nil {
 		return fmt.Errorf("write cursor: %w", err)
 	}
 
 	f.cur = c
 	f.synced = false
 	return nil
-}
-
-// storeLocked writes c, through the mapping if there is one.
-func (f *cursorFile) storeLocked(c cursor) error {
-	if f.mapping == nil {
-		_, err := f.file.WriteAt(c.encode(), c.offset())
-		return err
-	}
-
-	err := f.mapping.Store(c.encode(), c.offset())
-	if err != nil {
-		f.unmapLocked()
-	}
-	return err
 }
 
 // syncSlot syncs the slot that was written last. If an ack writes during the sync, the slot does
@@ -186,28 +174,7 @@ func (f *cursorFile) syncSlot() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.synced = f.cur == c
-	f.mapLocked()
 	return nil
-}
-
-// mapLocked maps the file once both slots exist. If that fails, writes remain system calls, which
-// cost more because each wakes a thread of the Go runtime.
-func (f *cursorFile) mapLocked() {
-	m, ok := f.file.(vfs.Mapper)
-	if !ok || f.mapping != nil {
-		return
-	}
-
-	if size, err := f.file.Size(); err == nil && size >= slotStride+slotBytes {
-		f.mapping, _ = m.Map(slotStride + slotBytes)
-	}
-}
-
-func (f *cursorFile) unmapLocked() {
-	if f.mapping != nil {
-		_ = f.mapping.Close() // the stored data is already in the file
-		f.mapping = nil
-	}
 }
 
 // isDeleted reports whether the open file was deleted.
@@ -224,7 +191,6 @@ func (f *cursorFile) close() error {
 		return nil
 	}
 
-	f.unmapLocked()
 	f.file = nil
 	return file.Close()
 }

@@ -1,7 +1,7 @@
 // Package queue is a first-in, first-out queue that keeps records on disk until they are
 // acknowledged.
 //
-// A Queue owns one directory. Append adds records with one write(2). Next returns them in order, from
+// A Queue owns one directory. Append adds records with one write. Next returns them in order, from
 // memory if they are still cached and otherwise from their file. Ack acknowledges records, in any
 // order. All records below the low watermark are acked. The watermark is written by each Ack that
 // moves it, and synced each second. Delivery resumes there after a restart: at least once, and in
@@ -81,7 +81,8 @@
 // fsync (SyncEvery). Quarantined segments do not count against MaxBytes; an operator must inspect
 // and delete them. A file truncated within its last record is indistinguishable from the result of
 // a crash, and is not reported. Records that are buffered in memory while writes fail are lost with
-// the process. Open reads the header of every remaining record. If the directory cannot be listed,
+// the process. A write that stalls counts as failed (vfs.WithTimeout), but Open, Sync and Close wait
+// for the disk. Open reads the header of every remaining record. If the directory cannot be listed,
 // the Queue uses only memory until the next Open.
 //
 // If the lock file is deleted, another process can open the directory before this one locks it

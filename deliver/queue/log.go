@@ -251,8 +251,12 @@ func (l *Queue) runMaintenance() {
 }
 
 // Close runs a final maintenance round and unlocks the directory. Next and Run must have returned.
-// The error reports any records that are lost because they are not on disk.
+// It waits for a stalled disk. The error reports any records that are lost because they are not on
+// disk.
 func (l *Queue) Close() error {
+	// The process cannot exit before the write returns, and the buffered records can then be stored.
+	vfs.AwaitStalled(l.cfg.FS)
+
 	l.repairAndMaintain()
 	err := l.writer.close(func() error { return errors.Join(l.cursor.close(), l.reader.close()) })
 	if err != nil {

@@ -62,8 +62,9 @@ func (w *segmentWriter) startSegment(first uint64) error {
 
 	name := w.dir.filePath(s.fileName())
 	f, err := w.dir.fs.Create(name, true)
-	if errors.Is(err, fs.ErrExist) { // a foreign file; skip its id
+	if errors.Is(err, fs.ErrExist) { // a foreign file, or that of an attempt that timed out
 		w.nextID++
+		return w.startSegment(first)
 	}
 	if err != nil {
 		return err

@@ -190,6 +190,9 @@ func (w *writer) trimSegments() {
 //	          segments are delivered if they are cached or the reader has the file
 //	          open, but not after a restart. The next record starts a new segment.
 func (w *writer) replaceDeleted(c *cursorFile) {
+	// Reads have no timeout. If they stall, wait here, where Append is not blocked.
+	_, _ = w.dir.fs.List(w.dir.name)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
