@@ -1,7 +1,9 @@
 package schedule
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
@@ -30,7 +32,9 @@ type scheduledEntry struct {
 	since  int64 // when the key was set
 	next   int64 // slot that comes next
 	passed int64 // last slot whose owner was checked; 0: none
-	served int64 // last slot that was served here; 0: none
+
+	served     slotSpan   // slots that were served here since the last step of the clock; zero: none
+	beforeStep []slotSpan // earlier values of served, the oldest first
 
 	previous  int64 // slot before next, whether or not it was checked
 	holdUntil int64 // slots up to it do not shift
@@ -41,6 +45,19 @@ type scheduledEntry struct {
 	isOwned   bool  // this node owned the last checked slot
 	isShifted bool  // next may be off the phase of the key
 	isDeleted bool  // the entry is about to leave the queue
+}
+
+// A slotSpan is the time from one slot to another, inclusive, in Unix ns.
+type slotSpan struct{ first, last int64 }
+
+// maxSpans limits the memory for a clock that keeps stepping. An error and its correction need two.
+const maxSpans = 4
+
+// isServed reports whether this node has served the slot, or slots before and after it without a step
+// of the clock in between.
+func (e *scheduledEntry) isServed(slot int64) bool {
+	hasSlot := func(s slotSpan) bool { return s.first <= slot && slot <= s.last }
+	return slot <= e.served.last || slices.ContainsFunc(e.beforeStep, hasSlot)
 }
 
 // findOwner returns the owner of a slot of t in view.
@@ -135,14 +152,24 @@ func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
 	a.catchUpDiscovered(now, added)
 }
 
-// Replan starts every entry over with its next slot after now.
+// Replan starts every entry over with its next slot after now, after a step of the clock. Slots that
+// were served are skipped when they come again. A clock that was ahead has jumped over the slots before
+// them, and those are served.
 func (a *Agenda) Replan(now time.Time) {
 	for _, t := range a.entries {
+		if t.served != (slotSpan{}) {
+			kept := t.beforeStep[max(len(t.beforeStep)+1-maxSpans, 0):]
+			t.beforeStep = slices.Concat(kept, []slotSpan{t.served})
+			t.served = slotSpan{}
+		}
+
+		t.passed = 0
 		t.since = now.UnixNano()
 		t.planNextSlot(now)
 	}
 
 	a.catchUps = nil
+	a.takenOverAt = time.Time{}
 	a.queue.rebuild()
 }
 
@@ -221,6 +248,11 @@ func (a *Agenda) advanceEntry(t *scheduledEntry, now time.Time) {
 		a.addLost(t, slot, m.Name)
 	case late > maxLate && hasEnded(m, now):
 		a.round.Missed++
+	case t.isServed(slot.UnixNano()):
+		// The clock was set back. One repeated slot only delays the next scrape, by less than an interval.
+		if t.isServed(slot.Add(t.Interval).UnixNano()) {
+			a.round.Missed++
+		}
 	default:
 		a.addDue(t, Due{Key: t.Key, Slot: slot, Late: late, From: a.findPreviousOwner(t, slot)})
 	}
@@ -241,7 +273,8 @@ func countSlots(first, end, until time.Time, interval time.Duration) int {
 
 // addDue adds a slot that this node owns to the round.
 func (a *Agenda) addDue(t *scheduledEntry, d Due) {
-	t.served = d.Slot.UnixNano()
+	t.served.last = d.Slot.UnixNano()
+	t.served.first = cmp.Or(t.served.first, t.served.last)
 	t.isOwned = true
 	t.lost = 0
 	a.round.Due = append(a.round.Due, d)

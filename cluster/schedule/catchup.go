@@ -51,7 +51,7 @@ func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 
 	for t := range a.queue.all {
 		slot := t.latestSlot()
-		if slot < t.since || slot <= t.served || now.UnixNano()-slot > int64(maxAge) {
+		if slot < t.since || t.isServed(slot) || now.UnixNano()-slot > int64(maxAge) {
 			continue
 		}
 
@@ -134,7 +134,7 @@ func (a *Agenda) serveCatchUps(now time.Time) {
 	for ; n < len(a.catchUps) && a.catchUps[n].at <= now.UnixNano(); n++ {
 		l := a.catchUps[n]
 		t := a.entries[l.key]
-		if t == nil || t.latestSlot() != l.slot || t.served >= l.slot {
+		if t == nil || t.latestSlot() != l.slot || t.isServed(l.slot) {
 			continue
 		}
 

@@ -22,8 +22,8 @@
 // The clock is independent of the work: metrics and profiles are scraped by the same rules. Agenda
 // makes the decisions without reading a clock, and Clock sleeps between them.
 //
-// Invariant: a slot of a key is served at most once, and never one at or before the last one
-// served, even if the wall clock steps.
+// Invariant: a slot of a key is served at most once, even if the wall clock steps. Between two steps,
+// slots are served in order.
 // Invariant: there is no burst. After a delay or a step of the wall clock a key is served for its
 // latest slot at most, and after a step only from its next slot on. The slots of a dead node are
 // spread over a second.

@@ -251,6 +251,76 @@ func TestStepBackRepeatsNoSlot(t *testing.T) {
 	})
 }
 
+// A clock is two minutes ahead for ten seconds, and then corrected.
+func TestCorrectedClockSkipsOnlyServedSlots(t *testing.T) {
+	f := func(ownerMeanwhile string, wantSkipped int) {
+		t.Helper()
+		runWithClock(t, func(d *clockFixture) {
+			d.clock.Set([]Entry{{Key: 0, Interval: time.Second}})
+			all, _ := d.collectDue(5500 * time.Millisecond)
+			stepAndServe := func(step time.Duration, node string, length time.Duration) int {
+				d.stepWallClock(step)
+				d.view.Set(owner.Alone(node))
+				dues, _ := d.collectDue(length)
+				all = append(all, dues...)
+				return len(dues)
+			}
+
+			stepAndServe(2*time.Minute, ownerMeanwhile, 10*time.Second)
+			if n := stepAndServe(-2*time.Minute, "me", 30*time.Second); n != 30 {
+				t.Errorf("%s served meanwhile: %d slots in the 30 s after the correction", ownerMeanwhile, n)
+			}
+			if n := stepAndServe(0, "me", 150*time.Second); n != 150-wantSkipped {
+				t.Errorf("%s served meanwhile: %d later slots; want %d", ownerMeanwhile, n, 150-wantSkipped)
+			}
+
+			isServed := map[int64]bool{}
+			for _, x := range all {
+				if isServed[x.Slot.UnixNano()] {
+					t.Errorf("slot %s is served twice", x.Slot)
+				}
+				isServed[x.Slot.UnixNano()] = true
+			}
+		})
+	}
+
+	f("other", 0)
+	f("me", 10)
+}
+
+func TestProcessThatStartsWithItsClockAheadServesAfterTheCorrection(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
+		d.stepWallClock(24 * time.Hour)
+		d.clock.Set([]Entry{{Key: 0, Interval: time.Second}})
+		d.collectDue(10 * time.Second)
+
+		d.stepWallClock(-24 * time.Hour)
+		if dues, _ := d.collectDue(10 * time.Second); len(dues) < 9 {
+			t.Errorf("%d slots in 10 s", len(dues))
+		}
+	})
+}
+
+func TestWaitAfterAStepBackCountsAsMissedSlots(t *testing.T) {
+	f := func(step time.Duration, want int) {
+		t.Helper()
+		runWithClock(t, func(d *clockFixture) {
+			d.clock.Set([]Entry{{Key: 0, Interval: 10 * time.Second}})
+			d.collectDue(61 * time.Second)
+
+			d.stepWallClock(-step)
+			d.clock.wakeRun()
+			d.collectDue(time.Minute)
+			if d.missed != want {
+				t.Errorf("step of %s: %d slots are missed; want %d", step, d.missed, want)
+			}
+		})
+	}
+
+	f(2*time.Second, 0)
+	f(35*time.Second, 3)
+}
+
 func TestNoSlotIsServedAfterRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newClockFixture()

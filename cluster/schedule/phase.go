@@ -116,7 +116,11 @@ func continueReplaced(added, removed []*scheduledEntry) {
 // continueSlots makes e continue the schedule of old, the entry that it replaces.
 func (e *scheduledEntry) continueSlots(old *scheduledEntry) {
 	e.since = old.since
-	e.served = max(e.served, old.served)
+	if old.served.last >= e.served.last {
+		e.served = old.served
+		e.beforeStep = old.beforeStep
+	}
+
 	e.previous = old.previous
 	e.next = old.next
 	e.aligned = old.aligned

@@ -13,8 +13,8 @@ type Round struct {
 	Moves []Move
 
 	// Missed counts this node's slots that no node serves, as far as it can determine: all but the
-	// latest slot after a delay, and the slots of a dead or suspended node that are too old to
-	// catch up.
+	// latest slot after a delay, the slots of a dead or suspended node that are too old to catch up,
+	// and served slots that come again after a step of the clock.
 	Missed int
 }
 
