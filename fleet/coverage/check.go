@@ -83,6 +83,7 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 	digests := groupDigests(polled.Responses, view, now)
 	addPeaks(digests, c.briefs.overview.Load().Peaks)
 	c.coverage.dropVanished(digests)
+	c.coverage.observeView(view, now)
 	result.pairs = c.pairs.checkPairs(ctx, digests)
 
 	interval := maxCheckInterval

@@ -20,6 +20,7 @@ type componentDigests struct {
 	interval  time.Duration // the shortest of any node
 	nodes     []nodeDigest  // by name
 	peak      int           // see peakCount; 0: not known
+	listed    int           // the most targets that any node has, also one that does not serve
 
 	isPartial bool   // discovery is shared, so only pairs of nodes can be compared
 	partner   string // the digests cover only this node's pair with this partner; "": all targets
@@ -52,6 +53,8 @@ func groupDigests(polled []poll.Response[brief], view owner.View, now time.Time)
 
 			c.clustered = c.clustered || d.Clustered
 			c.isPartial = c.isPartial || d.IsPartial
+			c.listed = max(c.listed, d.Count)
+
 			isShorter := d.Interval > 0 && d.Interval < c.interval
 			if c.interval == 0 || isShorter {
 				c.interval = d.Interval

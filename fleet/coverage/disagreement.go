@@ -16,6 +16,7 @@ type coverageTracker struct {
 
 	isSample   bool      // the briefs are those of a few nodes, and another node compares the targets
 	last       time.Time // when the briefs were last compared; zero: never
+	idleSince  time.Time // the first of the latest checks at which no node has served; zero: one serves
 	components map[string]*disagreement
 }
 
@@ -26,6 +27,20 @@ func newCoverageTracker(comparer *targetComparer) coverageTracker {
 // dropVanished removes the disagreements about components that are not in digests.
 func (t *coverageTracker) dropVanished(digests map[string]*componentDigests) {
 	maps.DeleteFunc(t.components, func(id string, _ *disagreement) bool { return digests[id] == nil })
+}
+
+// startGracePeriod is how long a cluster may have no serving node without a fault. A normal start takes less.
+const startGracePeriod = 5 * time.Second
+
+// observeView records since when no node serves or has announced that it will.
+func (t *coverageTracker) observeView(view owner.View, now time.Time) {
+	isActive := func(m owner.Member) bool { return m.Until.IsZero() || now.Before(m.Until) }
+	switch {
+	case slices.ContainsFunc(view.Members(), isActive):
+		t.idleSince = time.Time{}
+	case t.idleSince.IsZero() || now.Before(t.idleSince):
+		t.idleSince = now
+	}
 }
 
 // A disagreement tracks a component whose targets or owners differ between nodes.
@@ -71,6 +86,15 @@ func (t *coverageTracker) checkCoverage(ctx context.Context, c *componentDigests
 	if !c.clustered {
 		delete(t.components, c.component)
 		return out, 0
+	}
+
+	if !t.idleSince.IsZero() {
+		delete(t.components, c.component)
+		out.Targets = c.listed
+		if now.Sub(t.idleSince) >= startGracePeriod {
+			out.Unowned = out.Targets
+		}
+		return out, minCheckInterval
 	}
 
 	gracePeriod := max(c.interval, minGracePeriod)

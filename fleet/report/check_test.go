@@ -123,6 +123,34 @@ func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 	})
 }
 
+func TestTargetsAreUnownedWhileNoNodeServes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		setView := func(members ...owner.Member) {
+			for _, h := range w.Nodes {
+				h.View.Set(owner.NewView(members...))
+			}
+		}
+		f := func(wait time.Duration, want int) {
+			t.Helper()
+			time.Sleep(wait)
+			if c := w.coverage("a"); c.Unowned != want {
+				t.Errorf("%+v; want %d unowned", c, want)
+			}
+		}
+
+		setView()
+		w.SetTargets(func(string) []string { return fleettest.NewAddresses(30) })
+		stop := w.Run()
+		defer stop()
+		f(3*time.Second, 0) // a normal start
+		f(4*time.Second, 30)
+
+		setView(owner.Member{Name: "a", From: time.Now().Add(5 * time.Second)})
+		f(2*time.Second, 0)
+	})
+}
+
 // The report names the differing files and components.
 func TestDriftIsReportedAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

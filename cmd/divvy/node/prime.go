@@ -13,9 +13,13 @@ import (
 )
 
 const (
-	// primeTimeout is how long a node waits for its components before it checks whether they are
-	// primed on any peer. A discovery that finds no targets on any node must not block the other
-	// components.
+	// slowPrimeTime is the time after which components that are not primed count as slow. The peers are
+	// asked propagationTime later. Discovery usually takes less, and one that hangs on all nodes must not
+	// block the other components.
+	slowPrimeTime = 7 * time.Second
+
+	// primeTimeout is the longest time until a waiting node checks, or checks again, whether the
+	// components that it lacks are primed on any peer.
 	primeTimeout = time.Minute
 
 	// primePollInterval is how often components are checked for being primed, that is, ready for
@@ -106,7 +110,7 @@ func (m *clusterMember) awaitBetterPeer(ctx context.Context, ids []string) bool 
 // targets unscraped. It returns the IDs that peers have had before, and that may still be missing.
 func (m *clusterMember) awaitReadyToJoin(ctx context.Context) (seen []string) {
 	begin := time.Now()
-	isFinal := m.mayStopWaiting
+	isFinal := func(ids []string) bool { return m.mayStopWaiting(ids, time.Since(begin)) }
 
 	for {
 		missing := awaitPrimed(ctx, m.listUnprimed, isFinal)
@@ -139,11 +143,12 @@ func (m *clusterMember) awaitReadyToJoin(ctx context.Context) (seen []string) {
 	}
 }
 
-// mayStopWaiting reports whether the peers can be asked before primeTimeout, because only targets or
-// configuration from a server are missing. If no node has them, they must not delay the other pipelines.
-func (m *clusterMember) mayStopWaiting(ids []string) bool {
+// mayStopWaiting reports whether the peers can be asked before primeTimeout, because the components are
+// slow, or only targets or configuration from a server are missing. If no node has them, they must not
+// delay the other pipelines.
+func (m *clusterMember) mayStopWaiting(ids []string, waited time.Duration) bool {
 	isConfiguration := func(id string) bool { return id == remoteID || m.inventory.pipeline.AwaitsContent(id) }
-	if !m.lacksOnlyTargets(slices.DeleteFunc(slices.Clone(ids), isConfiguration)) {
+	if waited < slowPrimeTime && !m.lacksOnlyTargets(slices.DeleteFunc(slices.Clone(ids), isConfiguration)) {
 		return false
 	}
 

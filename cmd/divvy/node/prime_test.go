@@ -2,9 +2,13 @@ package node
 
 import (
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,6 +51,51 @@ prometheus.scrape "f" {
 }
 `, file), asNode("a"))
 	waitFor(t, primeTimeout*3/4, "it serves", c.isReady)
+}
+
+func TestHangingDiscoveryDoesNotStopOtherJobs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes ten seconds")
+	}
+	t.Parallel()
+
+	// The kernel accepts connections, and nothing reads them.
+	hanging, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { hanging.Close() })
+
+	var isScraped atomic.Bool
+	target := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { isScraped.Store(true) }))
+	t.Cleanup(target.Close)
+
+	startCollector(t, fmt.Sprintf(`
+discovery.http "hanging" {
+	url = "http://%s/"
+}
+
+prometheus.scrape "found" {
+	targets    = discovery.http.hanging.targets
+	forward_to = []
+
+	clustering {
+		enabled = true
+	}
+}
+
+prometheus.scrape "static" {
+	targets         = [{"__address__" = %q}]
+	scrape_interval = "1s"
+	scrape_timeout  = "1s"
+	forward_to      = []
+
+	clustering {
+		enabled = true
+	}
+}
+`, hanging.Addr(), target.Listener.Addr()), asNode("a"))
+	waitFor(t, primeTimeout/2, "the static target is scraped", isScraped.Load)
 }
 
 func TestNodeIsReadyIfTheListOfTargetsIsEmpty(t *testing.T) {
