@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/pprof/profile"
 
+	"github.com/divvy-collector/divvy/base/protofield"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -30,6 +31,9 @@ import (
 
 // maxProfileBytes is the maximum size of a decompressed profile.
 const maxProfileBytes = 64 << 20
+
+// maxParsedBytes bounds the memory for a summary, which is outside the memory budget.
+const maxParsedBytes = 128 << 20
 
 // An echoSink is a profiles.Sink that prints profiles. It is safe for concurrent use.
 type echoSink struct {
@@ -90,6 +94,10 @@ func summariseProfile(raw []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if estimateParsedBytes(plain) > maxParsedBytes {
+		return "", errTooLarge
+	}
+
 	p, err := profile.ParseUncompressed(plain)
 	if err != nil {
 		return "", err
@@ -111,6 +119,35 @@ func summariseProfile(raw []byte) (string, error) {
 	}
 	duration := time.Duration(p.DurationNanos)
 	return fmt.Sprintf("%s, %d samples: %s", duration, len(p.Sample), strings.Join(values, ", ")), nil
+}
+
+// estimateParsedBytes returns the most memory that package profile takes for a profile.
+func estimateParsedBytes(plain []byte) int {
+	const (
+		numberBytes  = 16  // for a location of a sample, which may have one byte
+		messageBytes = 300 // for a sample, label, location or line, which may have two
+	)
+
+	bytes := numberBytes * len(plain)
+	for tag, content := range protofield.All(plain) {
+		if tag == 0 {
+			return messageBytes * len(plain) // the library may accept the rest
+		}
+
+		bytes += messageBytes
+		if isSampleOrLocation := tag>>3 == 2 || tag>>3 == 4; !isSampleOrLocation {
+			continue
+		}
+		for inner := range protofield.All(content) {
+			switch {
+			case inner == 0:
+				bytes += messageBytes * len(content)
+			case inner>>3 > 2 && inner&7 == protofield.Bytes:
+				bytes += messageBytes
+			}
+		}
+	}
+	return bytes
 }
 
 // maybeGunzip decompresses raw if it has a gzip header.

@@ -64,6 +64,9 @@ func newStatusError(resp *http.Response) error {
 // largeBytes is the size above which a body needs memory of the budget, and its buffer is not reused.
 const largeBytes = 1 << 20
 
+// initialBytes is the size of a new buffer.
+const initialBytes = 16 << 10
+
 var errBodyLimit = errors.New("response is larger than allowed")
 
 // A responseBody is a reusable buffer for the body of a response.
@@ -113,7 +116,7 @@ type bodyPool struct{ free sync.Pool }
 func (p *bodyPool) get(account *memory.Account) *responseBody {
 	b, ok := p.free.Get().(*responseBody)
 	if !ok {
-		b = &responseBody{bytes: make([]byte, 0, 16<<10)}
+		b = &responseBody{bytes: make([]byte, 0, initialBytes)}
 	}
 	b.reserved = account.ReserveForScrape()
 	return b

@@ -173,7 +173,7 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 		return nil
 	}
 
-	d := diffOptions{counters: j.req.counters, comment: from.gapComment}
+	d := diffOptions{counters: j.req.counters, comment: from.gapComment, memory: j.set.cfg.Memory}
 	delta, size, err := w.diffProfile(raw, j.set.cfg.Limits.maxProfileBytes(), from.base, d)
 	r.samples = delta.Samples
 	r.kept = delta.Kept

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"slices"
 
 	"github.com/klauspost/compress/gzip"
 
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/profiles/scrape/pprofdelta"
 )
 
@@ -18,7 +21,7 @@ type workspace struct {
 	source       bytes.Reader
 	gzip         *gzip.Reader // nil: not needed yet
 	buffered     *bufio.Reader
-	decompressed bytes.Buffer
+	decompressed responseBody
 	differ       pprofdelta.Differ
 	compressed   bytes.Buffer
 	compressor   *gzip.Writer
@@ -38,8 +41,9 @@ func newWorkspace() *workspace {
 // trimBuffers frees the buffers that an unusually large profile has grown.
 func (w *workspace) trimBuffers() {
 	w.source.Reset(nil)
-	if w.decompressed.Cap() > maxRetainedBytes {
-		w.decompressed = bytes.Buffer{}
+	w.decompressed.reserved.Release()
+	if cap(w.decompressed.bytes) > maxRetainedBytes {
+		w.decompressed.bytes = nil
 	}
 	if w.compressed.Cap() > maxRetainedBytes {
 		w.compressed = bytes.Buffer{}
@@ -80,13 +84,21 @@ func (w *workspace) diffProfile(raw []byte, limit int64, base pprofdelta.Baselin
 		return delta, 0, err
 	}
 
-	w.decompressed.Reset()
-	if _, err := w.decompressed.ReadFrom(r); err != nil {
+	plain := &w.decompressed
+	plain.bytes = slices.Grow(plain.bytes[:0], initialBytes)
+	plain.reserved = opts.memory.ReserveForScrape() // until trimBuffers
+	if err := plain.readAll(r, math.MaxInt64); err != nil {
 		return delta, 0, err
 	}
-	size = w.decompressed.Len()
+	size = len(plain.bytes)
 
-	delta, err = w.differ.Diff(w.decompressed.Bytes(), base, opts.counters, opts.comment)
+	if needed := pprofdelta.EstimateBytes(plain.bytes); needed > maxRetainedBytes {
+		if err := plain.reserved.Grow(needed); err != nil {
+			return delta, size, fmt.Errorf("compute delta: %w", err)
+		}
+	}
+
+	delta, err = w.differ.Diff(plain.bytes, base, opts.counters, opts.comment)
 	if err != nil || delta.Profile == nil {
 		return delta, size, err
 	}
@@ -99,10 +111,11 @@ func (w *workspace) diffProfile(raw []byte, limit int64, base pprofdelta.Baselin
 	return delta, size, nil
 }
 
-// diffOptions holds arguments of pprofdelta.Differ.Diff.
+// diffOptions holds the settings of diffProfile.
 type diffOptions struct {
 	counters []string
 	comment  string
+	memory   *memory.Account // admits a large profile; may be nil
 }
 
 var errProfileLimit = errors.New("profile is larger than allowed once it is decompressed")

@@ -15,15 +15,17 @@ const maxTypes = 8
 type Differ struct {
 	body []byte // the current profile
 
-	types       []valueType
-	counters    []int // indexes of the sample values that are counters
-	strings     [][]byte
-	functions   [][]byte
-	locations   []location
-	samples     []sample
-	functionIDs idIndex
-	locationIDs idIndex
-	time        int64 // of the profile, Unix ns
+	types        []valueType
+	counters     []int // indexes of the sample values that are counters
+	strings      [][]byte
+	stringHashes []uint64 // many samples and lines may refer to one long string
+	nameHashes   []uint64 // by function
+	functions    [][]byte
+	locations    []location
+	samples      []sample
+	functionIDs  idIndex
+	locationIDs  idIndex
+	time         int64 // of the profile, Unix ns
 
 	stacks   map[uint64]int // index in order, by hash
 	order    []uint64       // hashes of stacks
@@ -103,6 +105,23 @@ func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment 
 	return out, nil
 }
 
+// EstimateBytes returns the most memory that Diff takes for a profile.
+func EstimateBytes(profile []byte) int {
+	const sampleBytes, itemBytes = 400, 128 // in growing tables
+
+	bytes := 2 * len(profile)                       // for the delta
+	_ = forEachField(profile, func(f field) error { // Diff reports it
+		switch f.number {
+		case fieldSample:
+			bytes += sampleBytes
+		case fieldLocation, fieldFunction, fieldString:
+			bytes += itemBytes
+		}
+		return nil
+	})
+	return bytes
+}
+
 // reset prepares d for a new profile.
 func (d *Differ) reset(profile []byte) {
 	d.body = profile
@@ -153,9 +172,6 @@ func (d *Differ) indexProfile(counters []string) error {
 	}
 
 	for i, t := range d.types {
-		if i == maxTypes {
-			return fmt.Errorf("profile has more than %d values per sample", maxTypes)
-		}
 		if t.name < uint64(len(d.strings)) && slices.Contains(counters, string(d.strings[t.name])) {
 			d.counters = append(d.counters, i)
 		}
@@ -171,6 +187,9 @@ func (d *Differ) indexField(f field) error {
 
 	switch f.number {
 	case fieldSampleType:
+		if len(d.types) == maxTypes {
+			return fmt.Errorf("profile has more than %d values per sample", maxTypes)
+		}
 		t, err := readPair(f.bytes)
 		d.types = append(d.types, valueType{name: t[0], unit: t[1]})
 		return err
@@ -213,12 +232,30 @@ func mixHash(h, v uint64) uint64 {
 	return h ^ h>>29
 }
 
-// lookupString returns an entry of the string table, or nil if index is out of range.
-func (d *Differ) lookupString(index uint64) []byte {
-	if index < uint64(len(d.strings)) {
-		return d.strings[index]
+// hashStrings hashes each string once, and finds the hashes of the functions' names.
+func (d *Differ) hashStrings() error {
+	d.stringHashes = d.stringHashes[:0]
+	for _, s := range d.strings {
+		d.stringHashes = append(d.stringHashes, xxhash.Sum64(s))
+	}
+
+	d.nameHashes = d.nameHashes[:0]
+	for _, function := range d.functions {
+		pair, err := readPair(function)
+		if err != nil {
+			return err
+		}
+		d.nameHashes = append(d.nameHashes, d.lookupHash(pair[1]))
 	}
 	return nil
+}
+
+// lookupHash returns the hash of an entry of the string table. An index out of range counts as empty.
+func (d *Differ) lookupHash(index uint64) uint64 {
+	if index < uint64(len(d.stringHashes)) {
+		return d.stringHashes[index]
+	}
+	return xxhash.Sum64(nil)
 }
 
 // hashLocation hashes the address, functions and lines of a location, including inlined functions.
@@ -233,11 +270,7 @@ func (d *Differ) hashLocation(b []byte) (h uint64, err error) {
 				return err
 			}
 			if at := d.functionIDs.find(line[0]); at >= 0 {
-				name, err := readPair(d.functions[at])
-				if err != nil {
-					return err
-				}
-				h = mixHash(h, xxhash.Sum64(d.lookupString(name[1])))
+				h = mixHash(h, d.nameHashes[at])
 			}
 			h = mixHash(h, line[1])
 		}
@@ -251,7 +284,7 @@ func (d *Differ) hashLabel(b []byte) (h uint64, err error) {
 	err = forEachField(b, func(f field) error {
 		v := f.value
 		if f.number != 3 {
-			v = xxhash.Sum64(d.lookupString(v))
+			v = d.lookupHash(v)
 		}
 		h = mixHash(mixHash(h, uint64(f.number)), v)
 		return nil
@@ -262,6 +295,9 @@ func (d *Differ) hashLabel(b []byte) (h uint64, err error) {
 // sumCounters adds up the counters of each stack. A stack may have several samples, which differ in
 // details that the profile omits.
 func (d *Differ) sumCounters() error {
+	if err := d.hashStrings(); err != nil {
+		return err
+	}
 	for i := range d.locations {
 		var err error
 		if d.locations[i].hash, err = d.hashLocation(d.locations[i].bytes); err != nil {
