@@ -52,7 +52,7 @@ type labelSpans struct{ name, value span }
 var errTruncated = errors.New("line ends early")
 
 // Parse reads the line at the start of b, which must end in a newline and contain no NUL byte.
-// After an error, l is invalid.
+// After an error, l is invalid. MeasureLine bounds its cost.
 func (l *Line) Parse(b []byte) error {
 	*l = Line{pairs: l.pairs[:0]}
 
@@ -189,7 +189,7 @@ func parseLabelValue(b []byte, i int) (val span, end int, err error) {
 		return span{}, 0, err
 	}
 	if !utf8.Valid(b[i:end]) {
-		return span{}, 0, fmt.Errorf("label value %q is not valid UTF-8", b[i:end])
+		return span{}, 0, fmt.Errorf("label value %.200q is not valid UTF-8", b[i:end])
 	}
 	return span{i + 1, end - 1}, end, nil
 }
@@ -217,6 +217,7 @@ const NoTime = -1 << 63
 // Tail parses the part of a line after the series text: a value, an optional timestamp in Unix ms
 // (otherwise NoTime), and a newline. n is the number of bytes consumed.
 func Tail(b []byte) (v float64, t int64, n int, err error) {
+	b = b[:min(len(b), MaxLineBytes)] // an error copies the value
 	i := skipBlanks(b, 0)
 	v, size := parseDecimal(b[i:])
 	end := i + size

@@ -74,7 +74,7 @@ func (l *Line) parseFamily(b []byte, i int) error {
 		return l.parseType()
 	}
 	if !utf8.Valid(l.Meaning) {
-		return fmt.Errorf("help text %q is not valid UTF-8", l.Meaning)
+		return fmt.Errorf("help text %.200q is not valid UTF-8", l.Meaning)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (l *Line) parseType() error {
 	case "untyped":
 		l.Metric = model.MetricTypeUnknown
 	default:
-		return fmt.Errorf("unknown metric type %q", l.Meaning)
+		return fmt.Errorf("unknown metric type %.200q", l.Meaning)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unique"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -46,8 +47,8 @@ func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 	s := &Series{typ: model.MetricTypeUnknown}
 	if md != nil && md.Type != "" {
 		s.typ = md.Type
-		s.help = strings.Clone(md.Help)
-		s.unit = strings.Clone(md.Unit)
+		s.help = unique.Make(md.Help).Value() // the series of a family share a copy
+		s.unit = unique.Make(md.Unit).Value()
 		s.role, s.family = classifySeries(lset, md)
 	}
 

@@ -20,12 +20,13 @@ import (
 )
 
 // A Commons holds the resources that the pools of one component share: the metrics, one walk per
-// processor, buffers for large bodies, and the outbox for messages to other nodes. It is safe for
+// processor and lane, buffers for large bodies, and the outbox for messages to other nodes. It is safe for
 // concurrent use.
 type Commons struct {
 	name             string // label scrape_job of metrics; empty: each pool has its own
 	metrics          *metrics
 	walks            chan *scrapecache.Walk
+	slowWalks        [lastLane]chan *scrapecache.Walk // of the lanes after the first
 	yielder          yielder
 	seed             maphash.Seed // of all walks
 	pagePool         *fetch.PagePool
@@ -51,8 +52,13 @@ func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 		defaultBodyLimit: defaultBodyLimit(),
 		pools:            map[*Pool]struct{}{},
 	}
-	for range cap(c.walks) {
-		c.walks <- scrapecache.New(c.seed)
+	for i := range c.slowWalks {
+		c.slowWalks[i] = make(chan *scrapecache.Walk, cap(c.walks))
+	}
+	for l := range lastLane + 1 {
+		for range cap(c.walks) {
+			c.findWalks(l) <- scrapecache.New(c.seed)
+		}
 	}
 
 	owned := c.sumOverPools((*Pool).countOwned)

@@ -35,6 +35,7 @@ type job struct {
 
 	size        int    // body size on the wire, in bytes; initially that of the previous scrape
 	contentType string // likewise for the content type
+	lane        lane   // in which the page is parsed; afterwards that for the next page
 	err         error  // why there is no page
 	lastPage    keptPage
 
@@ -66,6 +67,7 @@ func newJob(t *target, d schedule.Due) *job {
 		start:         now,
 		size:          t.size,
 		contentType:   t.contentType,
+		lane:          t.lane,
 		isNew:         t.served.IsZero() && d.From == "" && !d.CaughtUp,
 		isAdded:       t.isAdded && d.From == "",
 		caughtUp:      d.CaughtUp,

@@ -5,28 +5,32 @@ import (
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 )
 
 // maxBackoffSlots is the largest distance, in slots, between two requests to a target that does
-// not fit into the memory. Each request takes memory from the other targets for a moment.
+// not fit into the memory or its timeout. Each request takes memory or CPU time from
+// the other targets.
 const maxBackoffSlots = 10
 
-// A memoryBackoff is the state of a target whose last request failed for lack of memory. The slots
-// between two requests fail with the same error. It is nil if the target fits.
-type memoryBackoff struct {
+// A requestBackoff is the state of a target whose last request failed for lack of memory, or whose page
+// was too slow to parse. The slots between two requests fail with the same error. It is nil for
+// other targets.
+type requestBackoff struct {
 	err     error
 	retries int // failed requests before that one
 	elapsed int // slots since that request
 }
 
 // skipSlot returns the error for a slot without a request, or nil if a request is due.
-func (b *memoryBackoff) skipSlot(account *memory.Account) error {
+func (b *requestBackoff) skipSlot(account *memory.Account) error {
 	if b == nil {
 		return nil
 	}
 
 	// The backoff ends when the target fits, with a margin for its response.
-	if needed := b.countNeededBytes(); account.HasRoom(needed + needed/4) {
+	needed := b.countNeededBytes()
+	if memory.IsExhausted(b.err) && account.HasRoom(needed+needed/4) {
 		return nil
 	}
 
@@ -39,8 +43,8 @@ func (b *memoryBackoff) skipSlot(account *memory.Account) error {
 }
 
 // countNeededBytes returns the memory that the last request needed, or 0 if the target fits.
-func (b *memoryBackoff) countNeededBytes() int64 {
-	if b == nil {
+func (b *requestBackoff) countNeededBytes() int64 {
+	if b == nil || !memory.IsExhausted(b.err) {
 		return 0
 	}
 
@@ -49,14 +53,14 @@ func (b *memoryBackoff) countNeededBytes() int64 {
 }
 
 // nextState returns the state after a scrape with the given error.
-func (b *memoryBackoff) nextState(err error) *memoryBackoff {
+func (b *requestBackoff) nextState(err error) *requestBackoff {
 	switch {
-	case !memory.IsExhausted(err):
+	case !memory.IsExhausted(err) && !errors.Is(err, scrapecache.ErrSlow):
 		return nil
 	case b == nil:
-		return &memoryBackoff{err: err}
+		return &requestBackoff{err: err}
 	case err == b.err: // the slot was skipped
 		return b
 	}
-	return &memoryBackoff{err: err, retries: b.retries + 1}
+	return &requestBackoff{err: err, retries: b.retries + 1}
 }

@@ -148,7 +148,8 @@ func TestTargetThatHasNotGrownNeedsNoFreeMemory(t *testing.T) {
 
 // The parser for classic histograms builds the labels before divvy sees their size.
 func TestGiantLabelFailsOnlyItsScrape(t *testing.T) {
-	for convert, want := range map[bool]string{false: "the limit is 8388608", true: "too long"} {
+	const want = "line 1: line is longer than 8 MiB"
+	for _, convert := range []bool{false, true} {
 		cfg := defaultConfig()
 		cfg.ConvertToNHCB = convert
 		runPool(t, cfg, func(r *runningPool) {

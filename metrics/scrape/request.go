@@ -121,18 +121,38 @@ func (s *scraper) handleResponse(j *job, pg fetch.Page, err error) {
 	switch {
 	case errors.Is(err, fetch.ErrUnusual), errors.Is(err, http1.ErrHandshake):
 		s.retryWithNetHTTP(j)
-	case len(pg.Body) > inlineBytes:
-		large := pg // only this copy moves to the heap
-		s.tasks.Go(func() { s.processPage(j, large) })
+	case len(pg.Body) > inlineBytes, err == nil && j.lane > 0:
+		s.processInBackground(j, pg)
 	default:
 		j.err = wrapFetchError(j.id, err)
-		s.processPage(j, pg)
+		s.processInline(j, pg)
 	}
 }
 
-func (s *scraper) processPage(j *job, pg fetch.Page) {
-	defer s.tasks.finishRequest(j)
-	s.finish(j, s.appendPage(j, pg))
+// processInline parses a page in the first lane, and leaves a slow one to another goroutine.
+func (s *scraper) processInline(j *job, pg fetch.Page) {
+	isSlow := false
+	defer func() {
+		if !isSlow { // also after a panic
+			s.tasks.finishRequest(j)
+		}
+	}()
+
+	r, ok := s.tryAppendPage(j, pg, 0)
+	if ok {
+		s.finish(j, r)
+		return
+	}
+
+	isSlow = true
+	s.processInBackground(j, pg)
+}
+
+func (s *scraper) processInBackground(j *job, pg fetch.Page) {
+	s.tasks.Go(func() {
+		defer s.tasks.finishRequest(j)
+		s.finish(j, s.appendPage(j, pg))
+	})
 }
 
 // retryWithNetHTTP scrapes the target with net/http, within the same timeout.

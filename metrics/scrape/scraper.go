@@ -3,6 +3,7 @@ package scrape
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,25 +66,92 @@ func (s *scraper) scrapeWithNetHTTP(j *job) scrapecache.Result {
 	return s.appendPage(j, pg)
 }
 
-// appendPage turns a page, or the error of its fetch, into a batch for the sink. It needs a walk,
-// of which there is one per processor, so its memory does not grow with the number of simultaneous
-// responses.
+// appendPage turns a page, or the error of its fetch, into a batch for the sink.
 func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
+	for {
+		l := j.lane
+		if j.err != nil {
+			l = 0 // there is nothing to parse
+		}
+
+		if r, ok := s.tryAppendPage(j, pg, l); ok {
+			return r
+		}
+	}
+}
+
+// tryAppendPage is appendPage in one lane. If the page is too slow for it, it advances j.lane and keeps the
+// page. It needs a walk, of which a lane has one per processor, so its memory does not grow with the number
+// of simultaneous responses.
+func (s *scraper) tryAppendPage(j *job, pg fetch.Page, l lane) (r scrapecache.Result, ok bool) {
 	t := j.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	defer j.set.pagePool.Discard(pg)
 
-	w := <-s.commons.walks // limits concurrency to the number of processors
-	defer func() { s.commons.walks <- w }()
-	if j.isOvertaken(time.Now()) {
-		return scrapecache.Result{Err: errOverdue}
+	isSlow := false
+	defer func() {
+		if !isSlow {
+			j.set.pagePool.Discard(pg)
+		}
+	}()
+
+	walks := s.commons.findWalks(l)
+	w := <-walks
+	defer func() { walks <- w }()
+
+	start := time.Now()
+	if j.isOvertaken(start) {
+		return scrapecache.Result{Err: errOverdue}, true
 	}
-	if start := time.Now(); start.Sub(j.scheduledAt) > lateScrape {
+	if start.Sub(j.scheduledAt) > lateScrape {
 		defer func() { s.commons.yielder.yieldAfter(time.Since(start), time.Sleep) }()
 	}
 
 	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
+	visit := s.newVisit(j, pg)
+	l.limitVisit(&visit, start)
+
+	panicErr := s.tasks.Supervisor().Call(func() error {
+		r = w.AppendPage(&visit)
+		return nil
+	})
+	if panicErr != nil {
+		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.
+		w = scrapecache.New(s.commons.seed)
+		visit.Page = fetch.Page{}
+		visit.Err = panicErr
+		r = w.AppendPage(&visit)
+	}
+
+	isSlow = visit.CanRepeat && j.err == nil && errors.Is(r.Err, scrapecache.ErrSlow)
+	if isSlow {
+		j.lane = l + 1
+		return r, false
+	}
+	if j.err == nil {
+		j.lane = chooseLane(time.Since(start) - r.Latency)
+	}
+
+	if memory.IsExhausted(r.Err) {
+		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
+	} else if j.err == nil {
+		j.size = len(pg.Body)
+		j.contentType = pg.ContentType
+		distance := j.set.cfg.View.Load().Distance(j.set.cfg.Self, j.id.place)
+		j.set.metrics.bytes[distance].Add(float64(j.size))
+	}
+
+	if r.Kept && r.Err == nil {
+		j.keepPage(&visit)
+	}
+
+	j.set.observeScrape(t, j, j.start, r)
+	return r, true
+}
+
+// newVisit returns the visit of a job, without its deadline. The caller must hold the target's mu.
+func (s *scraper) newVisit(j *job, pg fetch.Page) scrapecache.Visit {
+	t := j.t
 	visit := scrapecache.Visit{
 		Rules:      &j.set.cfg.Rules,
 		Generation: j.id.findGeneration(j.set),
@@ -107,32 +175,5 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) scrapecache.Result {
 		}
 	}
 
-	var r scrapecache.Result
-	panicErr := s.tasks.Supervisor().Call(func() error {
-		r = w.AppendPage(&visit)
-		return nil
-	})
-	if panicErr != nil {
-		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.
-		w = scrapecache.New(s.commons.seed)
-		visit.Page = fetch.Page{}
-		visit.Err = panicErr
-		r = w.AppendPage(&visit)
-	}
-
-	if memory.IsExhausted(r.Err) {
-		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
-	} else if j.err == nil {
-		j.size = len(pg.Body)
-		j.contentType = pg.ContentType
-		distance := j.set.cfg.View.Load().Distance(j.set.cfg.Self, j.id.place)
-		j.set.metrics.bytes[distance].Add(float64(j.size))
-	}
-
-	if r.Kept && r.Err == nil {
-		j.keepPage(&visit)
-	}
-
-	j.set.observeScrape(t, j, j.start, r)
-	return r
+	return visit
 }

@@ -36,7 +36,8 @@ type target struct {
 
 	size        int    // size of the last body on the wire, in bytes
 	contentType string // of the last body
-	backoff     *memoryBackoff
+	lane        lane
+	backoff     *requestBackoff
 	lastPage    keptPage
 
 	taskEndedAt atomic.Int64 // end of the latest task, Unix ns; the task has appended its samples by then
@@ -103,6 +104,7 @@ func (t *target) endScrape(j *job, err error) {
 	t.isAdded = j.isAdded && err != nil
 	t.size = j.size
 	t.contentType = j.contentType
+	t.lane = j.lane
 	t.backoff = t.backoff.nextState(err)
 }
 

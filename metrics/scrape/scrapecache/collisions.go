@@ -102,7 +102,7 @@ func listRulesOnPath(sink telemetry.Sink, h telemetry.Handle) (list []namedRule)
 func (v *Visit) findCollidingPair(body []byte, rules []namedRule) (a, b telemetry.Labels, found bool) {
 	seen := map[uint64]telemetry.Labels{} // by the hash after the rules
 	size := uint64(0)
-	for lset := range v.listExposed(body) {
+	for lset := range v.listExposed(body, maxRereadTime) {
 		if size >= maxCollisionBytes {
 			break
 		}

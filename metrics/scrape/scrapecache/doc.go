@@ -18,6 +18,7 @@
 //	revisionFilter    finds the series that a change of the sink's rules affects
 //	seriesLimiter     enforces Limits.Series
 //	growthMeter       charges new lines to the memory budget
+//	costMeter         bounds the time and the temporary memory of parsing
 //	timestampChecker  detects out-of-order and future samples
 //	exemplarFilter    drops repeated and out-of-order exemplars
 //
@@ -34,6 +35,7 @@
 //   - Beyond the sample limit, series are counted but not resolved, so
 //     scrape_samples_post_metric_relabeling includes all of them.
 //   - Without a configured limit, the body size is bounded by Limits.Room.
+//   - Lines and metrics have limits (measure.go), and parsing has a deadline.
 //   - A zero sample at the start timestamp of a series is written only if no earlier scrape can
 //     have written a later sample.
 //   - The staleness markers for series that a reload has renamed follow the scrape in a batch of

@@ -14,12 +14,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
+// maxErrorBytes is more than an error about an ordinary line has. Errors are kept for each target.
+const maxErrorBytes = 16 << 10
+
+// shortenError truncates an error that quotes much of a page.
+func shortenError(err error) error {
+	if text := err.Error(); len(text) > maxErrorBytes {
+		return fmt.Errorf("%.200s…", text)
+	}
+	return err
+}
+
 // annotateLineError adds to err the number of the line at which rest, a suffix of body, starts. It
 // also adds the series text if that was parsed.
 func annotateLineError(l *exposition.Line, body, rest []byte, err error) error {
-	if errors.Is(err, errCorruptCache) || errors.Is(err, errNULByte) {
+	if errors.Is(err, errCorruptCache) || errors.Is(err, errNULByte) || errors.Is(err, ErrSlow) {
 		return err
 	}
+	err = shortenError(err)
 
 	line := 1 + bytes.Count(body[:len(body)-len(rest)], []byte("\n"))
 	text := l.Text
@@ -35,7 +47,12 @@ var quotedPart = regexp.MustCompile(`while parsing: ("(?:[^"\\]|\\.)*")$`)
 // annotateParserError adds a line number to an error from Prometheus' parser, or to an error about
 // the series that it read last, whose text is last. Protobuf has no lines.
 func (v *Visit) annotateParserError(body, last []byte, err error) error {
-	if errors.Is(err, errCorruptCache) || v.isProtobuf() {
+	if errors.Is(err, errCorruptCache) || errors.Is(err, ErrSlow) {
+		return err
+	}
+
+	err = shortenError(err)
+	if v.isProtobuf() {
 		return err
 	}
 

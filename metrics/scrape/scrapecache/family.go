@@ -2,6 +2,7 @@ package scrapecache
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/textparse"
@@ -20,6 +21,10 @@ type family struct {
 	// changed is the name of the family if its metadata was not cached, or "". Its series are
 	// resolved again, so that the sink gets the new metadata.
 	changed string
+
+	// The results of parsing the lines, which may be long, for all series of the family.
+	linesMetadata *telemetry.Metadata
+	linesType     model.MetricType
 
 	// parsed is set instead of the lines in the other formats.
 	parsed *telemetry.Metadata
@@ -42,6 +47,9 @@ func (f *family) observeLine(kind entryFlags, line []byte) {
 		return
 	}
 
+	f.linesMetadata = nil
+	f.linesType = ""
+
 	if f.changed == "" {
 		return
 	}
@@ -53,24 +61,20 @@ func (f *family) observeLine(kind entryFlags, line []byte) {
 
 // metricType returns the type declared by the last TYPE line.
 func (f *family) metricType() model.MetricType {
-	if f.typeLine == nil {
-		return ""
-	}
-
 	var l exposition.Line
-	if l.Parse(f.typeLine) != nil {
-		return ""
+	if f.linesType == "" && f.typeLine != nil && l.Parse(f.typeLine) == nil {
+		f.linesType = l.Metric
 	}
-	return l.Metric
+	return f.linesType
 }
 
 // findMetadata returns the metadata of the series called name, or nil.
 func (f *family) findMetadata(name string) *telemetry.Metadata {
-	md := f.parsed
-	if md == nil {
-		md = f.parseLines()
+	if f.parsed == nil && f.linesMetadata == nil {
+		f.linesMetadata = f.parseLines()
 	}
 
+	md := cmp.Or(f.parsed, f.linesMetadata)
 	if md.Family == "" || !exposition.InFamily(name, md.Family, md.Type) {
 		return nil
 	}

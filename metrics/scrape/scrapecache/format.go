@@ -43,13 +43,6 @@ func parseMediaType(contentType, fallback string) string {
 	return fallback
 }
 
-func withFinalNewline(body []byte) []byte {
-	if len(body) == 0 || body[len(body)-1] == '\n' {
-		return body
-	}
-	return append(body, '\n')
-}
-
 // readPage reads body into the batch and checks the limits.
 func (w *Walk) readPage(body []byte, contentType string) error {
 	if len(body) == 0 {
@@ -70,6 +63,9 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 
 	if budgetErr, ok := errors.AsType[*memory.Error](err); ok {
 		return budgetErr // not caused by a single line
+	}
+	if errors.Is(err, ErrSlow) {
+		return w.visit.newSlowError()
 	}
 	if err != nil {
 		return fmt.Errorf("read exposition: %w", err)
@@ -101,7 +97,14 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 	byLine := !w.visit.Target.NHCB && !w.visit.Rules.TypeAndUnitLabels
 	switch {
 	case media == mediaText && byLine:
-		err := w.readText(withFinalNewline(body))
+		if body[len(body)-1] != '\n' {
+			if err := w.cost.reserve(len(body)); err != nil { // for a copy
+				return err
+			}
+			body = append(body, '\n')
+		}
+
+		err := w.readText(body)
 		if !errors.Is(err, errNULByte) {
 			return err
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
-// checkScrapes scrapes a page twice. Each bit of options enables one setting.
-func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
+// decodeOptions enables one setting for each bit of options.
+func decodeOptions(options uint8) (*Rules, *Target) {
 	isSet := func(bit int) bool { return options>>bit&1 == 1 }
 	rules := defaultRules()
 	rules.StartTimestamps = isSet(0)
@@ -28,13 +28,19 @@ func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
 		rules.Limits = Limits{Buckets: 2, BucketFactor: 1.5}
 	}
 	target := &Target{Labels: labels.FromStrings("job", "j"), Interval: time.Second, Native: isSet(5), Classic: isSet(6), NHCB: isSet(7)}
+	return &rules, target
+}
+
+// checkScrapes scrapes a page twice.
+func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
+	rules, target := decodeOptions(options)
 	w := New(maphash.MakeSeed())
 	sink := newRecorder()
 	memory := &Cache{}
 	for i := range 2 {
 		fuzztest.CheckAllocation(t, len(page), func() {
 			r := w.AppendPage(&Visit{
-				Rules: &rules, Target: target, Memory: memory, Sink: sink, Start: time.Now(), Time: time.Unix(int64(1000+i), 0),
+				Rules: rules, Target: target, Memory: memory, Sink: sink, Start: time.Now(), Time: time.Unix(int64(1000+i), 0),
 				Page: fetch.Page{Body: page[:len(page):len(page)], ContentType: media}, Check: func() error { return nil },
 			})
 			if r.Err != nil && strings.Contains(r.Err.Error(), "has caused a panic") {

@@ -29,12 +29,16 @@ type growthMeter struct {
 	pageLines          int // 0: not counted yet
 	oldLines, oldBytes int // of the target's last page
 	newLines, newBytes int // of the lines that are not cached
+	old                []entry
+	oldTextBytes       int // of old; 0: not counted yet
+	newTextBytes       int // of the new series
 	charged            int // bytes, over all passes
 	rejected           bool
 }
 
 // setBaseline makes the page cached in m the base of the measurement.
 func (g *growthMeter) setBaseline(m *Cache) {
+	g.old = m.entries
 	g.oldLines = len(m.entries)
 	g.oldBytes = int(m.pageBytes)
 }
@@ -43,6 +47,7 @@ func (g *growthMeter) setBaseline(m *Cache) {
 func (g *growthMeter) discardPass() {
 	g.newLines = 0
 	g.newBytes = 0
+	g.newTextBytes = 0
 }
 
 // hasPageGrown reports whether the page is clearly larger than the last one that was charged.
@@ -56,15 +61,21 @@ func (g *growthMeter) addLine(size int, h telemetry.Handle) {
 	g.newBytes += lineBytes
 	if h != telemetry.Dropped {
 		g.newBytes += seriesBytes + size
+		g.newTextBytes += size
 	}
 }
 
 // chargeBudget charges the growth so far, and returns a *memory.Error if the page does not fit.
 // lines is the number of lines read, and samplesLeft the remainder of the sample limit.
 func (g *growthMeter) chargeBudget(lines, samplesLeft int) error {
+	for g.oldLines+g.newLines < lines { // a cached line is repeated, and gets another entry
+		g.addLine(0, telemetry.Dropped)
+	}
+
 	due := g.newBytes
 	if due > 0 && !g.hasPageGrown() { // as many new lines as have vanished are free
 		due = g.newBytes / g.newLines * min(lines-g.oldLines, g.newLines)
+		due = max(due, g.measureLongerTexts())
 	}
 	if due <= g.charged {
 		return nil
@@ -84,6 +95,21 @@ func (g *growthMeter) chargeBudget(lines, samplesLeft int) error {
 		return &memory.Error{Needed: int64(due + g.forecastRest(samplesLeft)), Free: e.Free + int64(g.charged)}
 	}
 	return nil
+}
+
+// measureLongerTexts returns the bytes by which the texts of the new series clearly exceed those of all
+// cached lines. In protobuf they can grow while the page does not, since series share names and labels.
+func (g *growthMeter) measureLongerTexts() int {
+	if g.newTextBytes <= len(g.page) {
+		return 0
+	}
+
+	if g.oldTextBytes == 0 {
+		for _, e := range g.old {
+			g.oldTextBytes += int(e.size)
+		}
+	}
+	return g.newTextBytes - 2*g.oldTextBytes
 }
 
 // forecastRest returns the bytes that the new lines in the rest of the page will probably take.

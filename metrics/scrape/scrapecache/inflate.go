@@ -39,10 +39,9 @@ func (i *inflater) decodeBody(v *Visit) ([]byte, error) {
 }
 
 // inflateBody decompresses a gzip body. The size limit applies to the output, which bounds a
-// decompression bomb, and the scrape timeout bounds the time.
+// decompression bomb, and v.Deadline bounds the time.
 func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 	body := v.Page.Body
-	deadline := v.Start.Add(v.Target.Timeout + v.Page.Waited)
 	if i.decoder == nil {
 		i.decoder = new(GzipDecoder)
 	}
@@ -55,7 +54,7 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 		i.reserved.Force(size)
 	}
 
-	b, err := i.decoder.Gzip(i.buf, body, GzipBounds{Bytes: size, Deadline: deadline})
+	b, err := i.decoder.Gzip(i.buf, body, GzipBounds{Bytes: size, Deadline: v.Deadline})
 	for errors.Is(err, ErrLimit) && size < limit {
 		// The last four bytes have the size, unless the body has several members.
 		size = min(limit, max(2*size, 1+int(binary.LittleEndian.Uint32(body[len(body)-4:]))))
@@ -64,7 +63,7 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 			i.rejected = true
 			return nil, err
 		}
-		b, err = i.decoder.Gzip(b, body, GzipBounds{Bytes: size, Deadline: deadline})
+		b, err = i.decoder.Gzip(b, body, GzipBounds{Bytes: size, Deadline: v.Deadline})
 	}
 	i.buf = b
 
@@ -72,7 +71,7 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 	case errors.Is(err, ErrLimit):
 		return nil, fetch.ErrBodyLimit
 	case errors.Is(err, ErrLate):
-		return nil, fmt.Errorf("%w (scrape_timeout: %s)", err, v.Target.Timeout)
+		return nil, v.newSlowError()
 	case err != nil:
 		return nil, fmt.Errorf("inflate body: %w", err)
 	}

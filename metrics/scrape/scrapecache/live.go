@@ -2,12 +2,18 @@ package scrapecache
 
 import (
 	"fmt"
+	"io"
 	"iter"
+	"time"
 
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/telemetry"
 )
+
+// maxRereadTime bounds a further reading of a page that only explains its scrape. It is enough for more
+// samples than anybody looks at.
+const maxRereadTime = time.Second
 
 // publishLive sends a scrape to the live debugging feed: a summary line, and one line per sample.
 // The cache holds no labels, so the body is parsed again with Prometheus' parser.
@@ -29,15 +35,8 @@ func (v *Visit) publishLive(body []byte, r *Result) {
 	if r.Err != nil || len(body) == 0 {
 		return
 	}
-	p, _ := textparse.New(withFinalNewline(body), v.Page.ContentType, nil, v.parserOptions())
-	for p != nil {
-		kind, err := p.Next()
-		switch {
-		case err != nil:
-			return
-		case kind == textparse.EntrySeries || kind == textparse.EntryHistogram:
-			feed.Publish(func() string { return v.formatSample(p, kind) })
-		}
+	for p, kind := range v.listSamples(body, maxRereadTime) {
+		feed.Publish(func() string { return v.formatSample(p, kind) })
 	}
 }
 
@@ -67,11 +66,11 @@ func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 	return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", *t, lset, value)
 }
 
-// ListSeries yields the series of a page with the labels of the target, up to the first invalid line. It needs
-// only the Rules, the Target and the content type of v.
+// ListSeries yields the series of a page with the labels of the target, up to the first invalid line or the
+// timeout. It needs only the Rules, the Target and the content type of v.
 func (v *Visit) ListSeries(body []byte) iter.Seq[telemetry.Labels] {
 	return func(yield func(telemetry.Labels) bool) {
-		for lset := range v.listExposed(body) {
+		for lset := range v.listExposed(body, v.Target.Timeout) {
 			if !yield(v.Target.addLabels(lset, v.Rules.HonorLabels)) {
 				return
 			}
@@ -80,27 +79,32 @@ func (v *Visit) ListSeries(body []byte) iter.Seq[telemetry.Labels] {
 }
 
 // listExposed is like ListSeries, without the labels of the target.
-func (v *Visit) listExposed(body []byte) iter.Seq[telemetry.Labels] {
-	if !v.isProtobuf() {
-		body = withFinalNewline(body)
-	}
-
+func (v *Visit) listExposed(body []byte, timeout time.Duration) iter.Seq[telemetry.Labels] {
 	return func(yield func(telemetry.Labels) bool) {
-		p, _ := textparse.New(body, v.Page.ContentType, nil, v.parserOptions())
-		for p != nil {
-			kind, err := p.Next()
-			if err != nil {
-				return
-			}
-			if kind != textparse.EntrySeries && kind != textparse.EntryHistogram {
-				continue
-			}
-
+		for p := range v.listSamples(body, timeout) {
 			var lset telemetry.Labels
 			p.Labels(&lset)
 			if !yield(lset) {
 				return
 			}
 		}
+	}
+}
+
+// listSamples yields a parser at each sample of a page, up to the first error or the timeout.
+func (v *Visit) listSamples(body []byte, timeout time.Duration) iter.Seq2[textparse.Parser, textparse.Entry] {
+	return func(yield func(textparse.Parser, textparse.Entry) bool) {
+		read := func(p textparse.Parser, kind textparse.Entry) error {
+			isSample := kind == textparse.EntrySeries || kind == textparse.EntryHistogram
+			if isSample && !yield(p, kind) {
+				return io.EOF
+			}
+			return nil
+		}
+
+		meter := v.newCostMeter(time.Now().Add(timeout))
+		defer meter.reserved.Release()
+		parser := pageParser{visit: v, meter: &meter, read: read}
+		_ = parser.parse(body, v.Page.ContentType) // the scrape reports it
 	}
 }

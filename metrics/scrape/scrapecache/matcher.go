@@ -116,6 +116,14 @@ func (m *matcher) replacedEntry() *entry {
 	return &m.old[m.replaced]
 }
 
+// countLines returns the number of lines matched so far.
+func (m *matcher) countLines() int {
+	if m.rebuilding {
+		return len(m.next)
+	}
+	return m.pos
+}
+
 // hashText returns the hash of a series text or line.
 func (m *matcher) hashText(b []byte) uint64 { return maphash.Bytes(m.seed, b) & m.mask }
 

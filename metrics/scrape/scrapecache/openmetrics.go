@@ -1,6 +1,9 @@
 package scrapecache
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+)
 
 // OpenMetrics is read by Prometheus' parser, which validates more than single lines. However, a
 // page that differs from the previous one only in plain sample values is equally valid. All lines
@@ -22,7 +25,7 @@ func (w *Walk) tryReadUnchanged(body []byte) bool {
 
 		e := &w.matcher.old[w.matcher.pos]
 		n := w.readExpectedLine(e, body)
-		if n == 0 {
+		if n == 0 || w.cost.countWork(n) != nil {
 			return false
 		}
 		if e.flags&meta == 0 && !isPlainTail(body[e.size:n]) {
@@ -48,7 +51,7 @@ type lineCursor struct {
 
 // cacheLinesBefore caches the metadata lines before the sample with this series text, and skips the
 // sample's line. text is nil at the end of the page.
-func (w *Walk) cacheLinesBefore(text []byte) {
+func (w *Walk) cacheLinesBefore(text []byte) error {
 	for len(w.cursor.rest) > 0 {
 		rest := w.cursor.rest
 		size := bytes.IndexByte(rest, '\n') + 1
@@ -61,11 +64,11 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 		isParsedSample := text != nil && bytes.HasPrefix(line, text)
 		if isSample && !isParsedSample {
 			w.cursor.rest = nil // out of step with the parser; the next page is parsed in full too
-			return
+			return nil
 		}
 		w.cursor.rest = rest[size:]
 		if isSample {
-			return
+			return nil
 		}
 
 		flags := classifyMetaLine(line)
@@ -77,7 +80,12 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 		case flags&isType != 0: // the type hint may differ
 			w.family.changed = string(w.family.typeName)
 		}
+
+		if err := cmp.Or(w.chargeGrowth(), w.cost.countWork(size)); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // classifyMetaLine returns the flags of a line without a sample.

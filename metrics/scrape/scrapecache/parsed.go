@@ -1,9 +1,7 @@
 package scrapecache
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 
@@ -27,41 +25,27 @@ type parserSample struct {
 
 func (s *parserSample) isHistogram() bool { return s.h != nil || s.fh != nil }
 
-// readWithParser reads body with Prometheus' parser, which supports all formats and options.
+// readWithParser reads body with a pageParser.
 func (w *Walk) readWithParser(body []byte, contentType string) error {
 	w.family.parsed = &telemetry.Metadata{}
-	if w.visit.Target.Native && parseMediaType(contentType, w.visit.Rules.DefaultType) == mediaProtobuf {
-		return w.readNativeProtobuf(body)
-	}
-
-	p, err := textparse.New(body, contentType, nil, w.visit.parserOptions())
-	if p == nil {
-		return err
-	}
-	return w.readEntries(p, body)
-}
-
-// readEntries reads all entries of p, a parser for body or a part of it.
-func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
-	for {
-		kind, err := p.Next()
-		if errors.Is(err, io.EOF) {
-			w.cacheLinesBefore(nil)
-			return nil
-		}
-		if err != nil {
-			return w.visit.annotateParserError(body, nil, err)
-		}
-
+	read := func(p textparse.Parser, kind textparse.Entry) error {
 		switch kind {
 		case textparse.EntryType, textparse.EntryHelp, textparse.EntryUnit:
 			w.readMetaEntry(p, kind)
+			return w.chargeGrowth()
 		case textparse.EntrySeries, textparse.EntryHistogram:
 			if text, err := w.readSampleEntry(p, kind); err != nil {
 				return w.visit.annotateParserError(body, text, err)
 			}
 		}
+		return nil
 	}
+
+	parser := pageParser{visit: w.visit, meter: &w.cost, read: read}
+	if err := parser.parse(body, contentType); err != nil {
+		return err
+	}
+	return w.cacheLinesBefore(nil)
 }
 
 // readMetaEntry reads a type, help or unit entry.
@@ -109,7 +93,9 @@ func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text []byte, err error) {
 	w.Total++
 	d := currentSample(p, kind)
-	w.cacheLinesBefore(d.text)
+	if err := w.cacheLinesBefore(d.text); err != nil {
+		return nil, err
+	}
 	if kind == textparse.EntryHistogram && !d.isHistogram() {
 		return d.text, fmt.Errorf("parse histogram %q: it is empty", d.text)
 	}

@@ -136,7 +136,7 @@ func TestEachNativeHistogramKeepsItsExemplars(t *testing.T) {
 	}
 }
 
-// If this test fails after an update of Prometheus, delete protobuf.go.
+// If this test fails after an update of Prometheus, delete readHistograms.
 func TestPrometheusSkipsExemplarsOfLaterHistograms(t *testing.T) {
 	p := textparse.NewProtobufParser(encodeHistograms(t, 1.1, 1.1, 1.1), false, false, false, false, nil)
 

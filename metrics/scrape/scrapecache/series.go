@@ -38,6 +38,11 @@ func (w *Walk) findOrResolve(text []byte, readLabels func() telemetry.Labels) (e
 // resolveSeries resolves a series in the sink and adds its entry. It returns nil, nil if the sample
 // limit is already exceeded, since the scrape will fail anyway.
 func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*entry, error) {
+	// The sink's rules may take any time for a series.
+	if err := w.cost.checkDeadline(); err != nil {
+		return nil, err
+	}
+
 	v := w.visit
 	if limit := int(v.Rules.Limits.Samples); limit > 0 && w.Appended > limit {
 		w.Added++
@@ -101,7 +106,7 @@ func (w *Walk) chargeGrowth() error {
 	if limit := int(w.visit.Rules.Limits.Samples); limit > 0 {
 		samplesLeft = limit - w.Appended
 	}
-	return w.growth.chargeBudget(len(w.matcher.next), samplesLeft)
+	return w.growth.chargeBudget(w.matcher.countLines(), samplesLeft)
 }
 
 // admitSample returns the timestamp for a sample of the latest entry e, and whether to append it. t

@@ -2,6 +2,7 @@ package scrapecache
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"hash/maphash"
 
@@ -26,6 +27,9 @@ func (w *Walk) readText(body []byte) error {
 
 		if w.matcher.pos < len(w.matcher.old) {
 			n := w.readExpectedLine(&w.matcher.old[w.matcher.pos], body)
+			if err := w.cost.countWork(n); err != nil {
+				return err
+			}
 			if n > 0 {
 				body = body[n:]
 				continue
@@ -173,6 +177,12 @@ func (w *Walk) tryAppendFloat(e *entry, v float64, t int64) bool {
 // readUnexpectedLine parses the first line of body in full, and returns its length.
 func (w *Walk) readUnexpectedLine(body []byte) (int, error) {
 	l := &w.line
+	size, err := exposition.MeasureLine(body)
+	if err := cmp.Or(err, w.cost.countWork(size)); err != nil {
+		l.Text = nil // it is that of an earlier line
+		return 0, err
+	}
+
 	if err := l.Parse(body); err != nil {
 		return 0, err
 	}

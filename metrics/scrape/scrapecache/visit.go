@@ -27,6 +27,11 @@ type Visit struct {
 	Page  fetch.Page
 	Err   error // why there is no page
 
+	// Deadline ends the inflating and parsing of the page with ErrSlow, unless it is zero. That fails the
+	// scrape. With CanRepeat, nothing is appended instead, and the caller repeats the Visit.
+	Deadline  time.Time
+	CanRepeat bool
+
 	// UnscrapedSince is set for a newly discovered target. No node has scraped it after that time.
 	UnscrapedSince time.Time
 

@@ -41,6 +41,7 @@ type Walk struct {
 	filter     revisionFilter
 	limiter    seriesLimiter
 	growth     growthMeter
+	cost       costMeter
 	timestamps timestampChecker
 	exemplars  exemplarFilter
 }
@@ -82,6 +83,7 @@ func (w *Walk) AppendPage(v *Visit) Result {
 	}
 
 	w.growth = growthMeter{budget: v.Budget, page: body}
+	w.cost = v.newCostMeter(v.Deadline)
 	reason := r.Err
 	for range maxAttempts {
 		r.Err = reason
@@ -101,6 +103,11 @@ func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 	w.startScrape(time.Now().UnixMilli())
 	if r.Err == nil {
 		r.Err = w.readPage(body, v.Page.ContentType)
+	}
+
+	if v.CanRepeat && v.Err == nil && errors.Is(r.Err, ErrSlow) {
+		w.discardPass()
+		return false
 	}
 
 	// An empty body also ends every series, but is not a failure.
@@ -266,6 +273,8 @@ func (w *Walk) detachTarget() {
 	w.filter.deactivate()
 	w.visit = nil
 	w.growth = growthMeter{}
+	w.cost.reserved.Release()
+	w.cost = costMeter{}
 	w.limiter = seriesLimiter{}
 	w.family = family{typeName: w.family.typeName[:0]}
 	w.cursor = lineCursor{}
