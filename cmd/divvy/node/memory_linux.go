@@ -48,19 +48,22 @@ func memoryShare(env func(string) string) float64 {
 // there is none.
 func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 	limit := int64(math.MaxInt64)
-	consider := func(name string) {
-		text, err := read(name)
-		if err != nil {
-			return
-		}
-		if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
-			limit = min(limit, n)
+	consider := func(name, prefix string) {
+		text, _ := read(name) // each version has only some of the files
+		for line := range strings.Lines(string(text)) {
+			number, hasPrefix := strings.CutPrefix(strings.TrimSpace(line), prefix)
+			if n, err := strconv.ParseInt(number, 10, 64); hasPrefix && err == nil && n > 0 {
+				limit = min(limit, n)
+			}
 		}
 	}
 
 	for _, dir := range listCgroups(read, "memory") {
-		consider(dir + "/memory.max")
-		consider(dir + "/memory.limit_in_bytes")
+		consider(dir+"/memory.max", "")
+		consider(dir+"/memory.limit_in_bytes", "")
+
+		// This includes ancestors that the container cannot see, such as its ECS task.
+		consider(dir+"/memory.stat", "hierarchical_memory_limit ")
 	}
 
 	// Version 1 represents "no limit" as a number close to MaxInt64.

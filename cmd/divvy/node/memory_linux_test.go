@@ -30,6 +30,12 @@ func TestCgroupLimitIsMinimumOfAncestors(t *testing.T) {
 	f(70, "/proc/self/cgroup=5:cpu,memory:/x", "/sys/fs/cgroup/memory/x/memory.limit_in_bytes=70")
 	f(0, "/proc/self/cgroup=5:memory:/", "/sys/fs/cgroup/memory/memory.limit_in_bytes=9223372036854771712")
 	f(0, "/proc/self/cgroup=garbage")
+
+	// The container of an ECS task sees only its own group, as the root.
+	const task, none = "/proc/self/cgroup=9:memory:/ecs/task/container", "9223372036854771712"
+	const own, stat = "/sys/fs/cgroup/memory/memory.limit_in_bytes=", "/sys/fs/cgroup/memory/memory.stat=cache 5\n"
+	f(512, task, own+none, stat+"hierarchical_memory_limit 512\nhierarchical_memsw_limit 9")
+	f(0, task, own+none, stat+"hierarchical_memory_limit "+none)
 }
 
 // The environment may set another share of the container's memory, or none.
