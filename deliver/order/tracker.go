@@ -66,7 +66,7 @@ type Local struct {
 	HeldBack     bool // the oldest record waits because of the last Plan
 	MayRelay     bool
 	Relaying     bool
-	IsCutOff     bool // the records wait in other queues, none of which gets a response
+	IsCutOff     bool // the records wait in other queues, all of which fail
 	IsOverloaded bool // the cluster is large, and its nodes are being paused
 	HasGuests    bool // some records are of another node
 	IsUnmoved    bool // see Barriers.FindChange

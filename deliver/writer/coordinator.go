@@ -103,7 +103,7 @@ func receiveOneMessage(from string, data []byte, find func(key string, needed bo
 
 	var r *queueRunner
 	key, tenant, ofTenant := strings.Cut(m.Queue, tenantInfix)
-	hasBacklog := !m.Oldest.IsZero() || !m.Bound.IsZero()
+	hasBacklog := !m.Oldest.IsZero() || !m.Bound.IsZero() || m.Stalled
 	if qs := findSet(m.Queue, !ofTenant && hasBacklog, find); qs != nil {
 		r = qs.main
 	} else if qs := findSet(key, false, find); qs != nil {
@@ -229,7 +229,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 	contact, relaying := qs.route.loadContact()
 	l.Contact = contact
 	l.Relaying = l.MayRelay && relaying
-	l.IsCutOff = l.MayRelay && qs.route.isSilent() && slices.ContainsFunc(qs.side.list(), (*queueRunner).hasTenantBacklog)
+	l.IsCutOff = l.MayRelay && qs.route.isCutOff() && slices.ContainsFunc(qs.side.list(), (*queueRunner).hasTenantBacklog)
 
 	for _, r := range queues {
 		head := r.Head()

@@ -26,7 +26,7 @@ type route struct {
 	workedAt        time.Time     // when the receiver last accepted a request with the current settings
 	configuredAt    time.Time     // when they were set
 	repeatDebt      int           // see repeatCost
-	unanswered      time.Time     // start of the latest request of a side queue that got no response
+	sideFailed      time.Time     // start of the latest failed request of a side queue
 	probing         bool
 	quietUntil      time.Time // the end of the latest Retry-After, which also applies to probes
 	probeError      string    // of the latest failed probe
@@ -109,17 +109,17 @@ func (r *route) loadAccepted() acceptedRequest {
 	return r.accepted
 }
 
-func (r *route) recordSilence(start time.Time) {
+func (r *route) recordSideFailure(start time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.unanswered = start
+	r.sideFailed = start
 }
 
-// isSilent reports whether no request has succeeded since one of a side queue got no response.
-func (r *route) isSilent() bool {
+// isCutOff reports whether no request has succeeded since one of a side queue failed.
+func (r *route) isCutOff() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.unanswered.After(r.contact.Accepted)
+	return r.sideFailed.After(r.contact.Accepted)
 }
 
 // acceptsProbeSince reports whether the receiver accepts empty requests, and has not failed one since t.

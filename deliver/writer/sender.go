@@ -148,7 +148,7 @@ func (s queueSender) isHalfFull(recs []queue.Record) bool {
 }
 
 // recordResponse passes a response to the progress of the queue and to the route. Only a failure of the
-// endpoint indicates an outage.
+// endpoint indicates an outage. If all tenants fail, probes show whether this node is the cause.
 func (s queueSender) recordResponse(a deliver.Answer, start time.Time, isOfEndpoint bool) {
 	qs := s.set
 	failed := s.queue.progress.recordResult(a)
@@ -165,7 +165,7 @@ func (s queueSender) recordResponse(a deliver.Answer, start time.Time, isOfEndpo
 		if c := qs.main.coordinator; c != nil {
 			syncs.Notify(c.wake)
 		}
-	case a.Unheard:
-		qs.route.recordSilence(start)
+	case a.Limited == 0:
+		qs.route.recordSideFailure(start)
 	}
 }

@@ -3,6 +3,7 @@ package remotewrite
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/deliver/writer"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 var clusterTenants = []string{"", "a", "throttled"}
@@ -305,6 +307,63 @@ func TestTenantsOfANodeWithoutARouteAreSentThroughAPeer(t *testing.T) {
 		advance(2 * time.Second)
 		c.store.check(t, 1, rounds, "x", "yy", "zzz")
 	})
+}
+
+// A gateway denies one node. The peer has a tenant of that node, another one, or none.
+func TestTenantsOfADeniedNodeAreSentThroughAPeer(t *testing.T) {
+	f := func(status int, sinceJoin time.Duration, peerTenant string) {
+		t.Run(fmt.Sprint(status, "/", sinceJoin, "/", peerTenant), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { checkDeniedNode(t, status, sinceJoin, peerTenant) })
+		})
+	}
+
+	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusServiceUnavailable} {
+		for _, sinceJoin := range []time.Duration{0, time.Minute} {
+			f(status, sinceJoin, "x")
+			f(status, sinceJoin, "zzz")
+			f(status, sinceJoin, "")
+		}
+	}
+}
+
+func checkDeniedNode(t *testing.T, status int, sinceJoin time.Duration, peerTenant string) {
+	c := newTenantCluster(t)
+	defer c.rcv.close()
+	b := c.start("b", vfs.NewMem())
+	defer c.stop(b)
+
+	gateway := newReceiver(t)
+	defer gateway.close()
+	gateway.setHandler(respondWith(status))
+	c.dial = gateway.dial
+	a := c.start("a", vfs.NewMem())
+	defer c.stop(a)
+	advance(sinceJoin)
+
+	// The peer has a series of its own, which would otherwise conflict with that of the denied node.
+	healthy := b.Resolve(withTenant(peerTenant, seriesLabels(1)), nil)
+	countSamples := func(tenant string, series int) int {
+		return len(timesBySeries(c.store.list(tenant))[seriesLabels(series).String()])
+	}
+
+	const seconds, maxAge, maxRelayedAge = 60, 10, 25
+	for second := range seconds {
+		a.appendRound(second, 1, "x", "yy")
+		if err := b.Append(&telemetry.Batch{Epoch: b.Epoch(), Samples: []telemetry.Sample{{Handle: healthy, T: int64(second)}}}); err != nil {
+			t.Fatal(err)
+		}
+		advance(time.Second)
+
+		if age := second + 1 - countSamples(peerTenant, 1); age > maxAge {
+			t.Fatalf("after %d s the samples of the healthy node are %d s old", second+1, age)
+		}
+		if age := second + 1 - min(countSamples("x", 0), countSamples("yy", 0)); age > maxRelayedAge {
+			t.Fatalf("after %d s the samples of the denied node are %d s old", second+1, age)
+		}
+	}
+
+	advance(maxAge * time.Second)
+	c.store.check(t, 1, seconds, "yy")
 }
 
 // The successor gets its queue for the tenant only after the last message about the backlog.
