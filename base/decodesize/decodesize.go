@@ -23,7 +23,7 @@ type Message [16]Field
 // bytes the caller counts with the length of the whole message.
 type Field struct {
 	Bytes   int      // of the decoded value when it is empty
-	PerByte int      // for each byte of packed varints
+	PerByte int      // for each byte of packed varints, or for one that is not packed
 	Inner   *Message // nil: the content is not examined
 }
 
@@ -55,7 +55,7 @@ func (m *Message) estimate(b []byte, depth int) (bytes int, err error) {
 		}
 
 		f := &m[number]
-		bytes += f.Bytes + f.PerByte*len(content)
+		bytes += f.Bytes + f.PerByte*max(len(content), 1)
 		if f.Inner != nil && len(content) > 0 {
 			inner, err := f.Inner.estimate(content, depth-1)
 			if err != nil {

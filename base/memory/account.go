@@ -12,9 +12,15 @@ import (
 type Error struct {
 	Needed, Free int64 // bytes
 	TooLarge     bool  // a request needs more than it can ever get, so a retry is useless
+
+	isExpansion bool // see CheckExpansion
 }
 
 func (e *Error) Error() string {
+	if e.isExpansion {
+		return fmt.Sprintf("the request has more than %s once each item has its labels: send smaller requests",
+			formatBytes(e.Free))
+	}
 	if e.TooLarge {
 		return fmt.Sprintf("the request needs about %s of memory, and this node allows %s for one: "+
 			"send smaller requests, or raise its memory limit",

@@ -57,10 +57,13 @@ func (*lokiReceiver) Run(ctx context.Context) error {
 // Append implements logs.Sink. It returns retryable errors, so that the caller keeps the lines.
 // Lines that the next component rejects permanently are dropped.
 func (l *lokiReceiver) Append(ctx context.Context, list []logs.Entry) error {
-	err := l.outlet.Logs(ctx, otlp.Records(list, time.Now().UnixNano()))
-	if consumererror.IsPermanent(err) {
-		l.env.Log.Warn("lines dropped: the next component rejected them", "lines", len(list), "err", err)
-		return nil
+	for _, part := range otlp.SplitLines(list) {
+		err := l.outlet.Logs(ctx, otlp.Records(part, time.Now().UnixNano()))
+		if consumererror.IsPermanent(err) {
+			l.env.Log.Warn("lines dropped: the next component rejected them", "lines", len(part), "err", err)
+		} else if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }

@@ -191,13 +191,16 @@ func promoteAttributes(found map[string]string, from, hinted pcommon.Map, hint s
 		}
 	}
 
-	for _, name := range names {
+	for _, name := range names[:min(len(names), maxHintedNames)] {
 		name = strings.TrimSpace(name)
 		if v, ok := findAttribute(from, name); ok {
 			found[name] = v.AsString()
 		}
 	}
 }
+
+// maxHintedNames bounds the searches of the attributes for one hint. Loki allows 15 labels by default.
+const maxHintedNames = 500
 
 // findAttribute returns an attribute, or a field of one that is a map: a.b is b in a.
 func findAttribute(m pcommon.Map, name string) (pcommon.Value, bool) {

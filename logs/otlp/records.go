@@ -8,8 +8,23 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/plog"
 
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
 )
+
+// SplitLines divides list into parts whose records repeat about memory.PartBytes of labels.
+func SplitLines(list []logs.Entry) (parts [][]logs.Entry) {
+	start, bytes := 0, 0
+	for i, e := range list {
+		if bytes >= memory.PartBytes {
+			parts = append(parts, list[start:i])
+			start = i
+			bytes = 0
+		}
+		bytes += int(e.Stream.Labels.ByteSize())
+	}
+	return append(parts, list[start:])
+}
 
 // Records returns a log record for each line. Its attributes are the labels and the
 // metadata of the line, and the hint that lets Lines make the same labels again. Now is in

@@ -157,6 +157,9 @@ func (c *encoder) runOf(s *logs.Stream, known *streamCache) int32 {
 // writeRun encodes the lines of r. A stream that exceeds a chunk continues in a new Stream message;
 // a request may contain the same stream several times.
 func (c *encoder) writeRun(list []logs.Entry, r streamRun, maxBytes int, now int64) {
+	// Each chunk repeats the labels, so long ones need room for as many bytes of lines.
+	fullChunk := max(min(chunkBytes, maxBytes), 2*len(r.head))
+
 	open := -1 // offset of the open Stream message in raw, or -1
 	for i := r.first; i >= 0; i = c.next[i] {
 		e := &list[i]
@@ -177,7 +180,7 @@ func (c *encoder) writeRun(list []logs.Entry, r streamRun, maxBytes int, now int
 		c.draft.countLine(e.Time)
 		c.refs.add(e)
 
-		if len(c.raw) >= min(chunkBytes, maxBytes) {
+		if len(c.raw) >= fullChunk {
 			closeStream(c.raw[open:])
 			open = -1
 			c.compressChunk()

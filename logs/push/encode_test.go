@@ -213,3 +213,17 @@ func FuzzCut(f *testing.F) {
 		}
 	})
 }
+
+func TestLongLabelsAreNotRepeatedForEachLine(t *testing.T) {
+	const labelBytes, lines = 100 << 10, 1000
+	stream := &logs.Stream{Labels: labels.FromStrings("a", randomText(labelBytes))}
+	list := make([]logs.Entry, lines)
+	for i := range list {
+		list[i] = logs.Entry{Stream: stream, Time: int64(i), Line: []byte("x")}
+	}
+
+	recs := new(encoder).encode(list, newStreamCache(), maxRecord, 0)
+	if len(recs) != 1 || recs[0].Items != lines || len(recs[0].Payload) > 2*labelBytes {
+		t.Errorf("got %d records, the first with %d lines in %d bytes", len(recs), recs[0].Items, len(recs[0].Payload))
+	}
+}

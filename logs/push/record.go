@@ -164,16 +164,18 @@ func cutRecord(rec queue.Record) (list []deliver.Piece, err error) {
 	}
 
 	err = forEachField(raw, func(_ protowire.Number, stream []byte) error {
-		labels := ""
+		var labels string
+		var key uint64
 		return forEachField(stream, func(field protowire.Number, b []byte) error {
 			if field == fieldLabels {
 				labels = string(b)
+				key = decodedLine{tenant: r.tenant, labels: labels}.streamKey()
 				return nil
 			}
 
 			ms, err := timeOf(b)
 			one := decodedLine{tenant: r.tenant, labels: labels, entry: b}
-			list = append(list, deliver.Piece{Series: one.streamKey(), Time: ms, Of: one})
+			list = append(list, deliver.Piece{Series: key, Time: ms, Of: one})
 			return err
 		})
 	})

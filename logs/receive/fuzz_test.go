@@ -2,10 +2,13 @@ package receive
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/golang/snappy"
 
+	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
@@ -33,5 +36,33 @@ func FuzzRequest(f *testing.F) {
 		if n := r.bodies.used.Load(); n != 0 {
 			t.Errorf("%d bytes are not released", n)
 		}
+	})
+}
+
+func FuzzLongLabelsArriveInParts(f *testing.F) {
+	f.Add(uint32(10), uint16(20_000))
+	f.Add(uint32(100_000), uint16(1000))
+	f.Add(uint32(1_000_000), uint16(3000))
+
+	f.Fuzz(func(t *testing.T, labelBytes uint32, lines uint16) {
+		value := strings.Repeat("x", 1+int(labelBytes)%(maxLabelsBytes-100))
+		body := `{"streams":[{"stream":{"a":"` + value + `"},"values":[` + strings.Repeat(`["1","x"],`, int(lines)) + `["1","x"]]}]}`
+
+		missing := int(lines) + 1
+		next := sinkFunc(func(list []logs.Entry) {
+			missing -= len(list)
+			if (len(list)-1)*len(value) > memory.PartBytes {
+				t.Errorf("a batch has %d lines with %d bytes of labels", len(list), len(value))
+			}
+		})
+
+		fuzztest.CheckAllocation(t, len(body)/64, func() {
+			code, _ := post(t, New(Config{Next: next, MaxBytes: 4 << 20}), PathPush, header(), []byte(body))
+			isComplete := code == http.StatusNoContent && missing == 0 && int(lines)*len(value) <= 2<<30
+			isTooLarge := code == http.StatusRequestEntityTooLarge && (int(lines)+1)*(len(value)+16) > 2<<30
+			if !isComplete && !isTooLarge {
+				t.Errorf("status %d, and %d lines are missing", code, missing)
+			}
+		})
 	})
 }

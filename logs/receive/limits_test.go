@@ -30,6 +30,9 @@ func TestRequestsBeyondALimitAreRejected(t *testing.T) {
 	f(header(), stream(1, strings.Repeat("v", maxLabelsBytes), "x"), http.StatusBadRequest, "more than 1048576 bytes")
 	f(header("X-Scope-OrgID", strings.Repeat("t", maxTenantBytes+1)), stream(1, "v", "x"), http.StatusBadRequest, "the limit is 512")
 	f(header(), stream(1, "v", strings.Repeat("x", 21<<20)), http.StatusRequestEntityTooLarge, "send smaller requests")
+	withPairs := func(n int) string { return `["1","x",{` + strings.Repeat(`"a":"b",`, n-1) + `"c":"d"}]` }
+	lines := withPairs(maxMetaPairs) + "," + withPairs(maxMetaPairs+1) + "," + withPairs(1)
+	f(header(), `{"streams":[{"stream":{"a":"b"},"values":[`+lines+`]}]}`, http.StatusBadRequest, "rejected 1 lines, accepted 2: a line has more than 1000 pairs")
 	heap.SetLive(40 << 20)
 	f(header(), stream(1, "v", strings.Repeat("x", maxReusedBytes)), http.StatusServiceUnavailable, "not enough memory")
 	heap.SetLive(0)

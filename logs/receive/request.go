@@ -26,11 +26,13 @@ const (
 	maxLabels      = 500 // of a stream; building them takes quadratic time
 	maxLabelsBytes = 1 << 20
 	maxTenantBytes = 512
+	maxMetaPairs   = 1000 // of a line; Loki allows 128 by default
 )
 
 var (
 	errManyLabels = fmt.Errorf("a stream has more than %d labels", maxLabels)
 	errLongLabels = fmt.Errorf("the labels of a stream have more than %d bytes", maxLabelsBytes)
+	errManyPairs  = fmt.Errorf("a line has more than %d pairs of metadata", maxMetaPairs)
 )
 
 // noTimestamp is the time of a line that was sent without one.
@@ -54,7 +56,12 @@ type request struct {
 	accepted   int                   // lines that the sink has accepted
 	rejections rejectionList
 
+	// Later components may repeat the labels for each line. These are their bytes.
+	expanded        int64 // of all lines
+	pendingExpanded int64 // of list
+
 	key         []byte
+	metaPairs   int // of the next line
 	metaBuilder labels.ScratchBuilder
 }
 
@@ -145,6 +152,12 @@ var errNoName = errors.New("a label has no name")
 
 // addLine adds a line to the current stream.
 func (in *request) addLine(e logs.Entry) error {
+	if in.metaPairs > maxMetaPairs {
+		in.rejectLine(errManyPairs)
+		return nil
+	}
+	in.metaPairs = 0
+
 	if in.found.Stream == nil {
 		reason := byRules
 		if in.found.Err != nil {
@@ -160,8 +173,15 @@ func (in *request) addLine(e logs.Entry) error {
 		e.Line = e.Line[:n-1]
 	}
 
+	labelBytes := int64(e.Stream.Labels.ByteSize())
+	in.expanded += labelBytes
+	in.pendingExpanded += labelBytes
+	if err := memory.CheckExpansion(in.expanded); err != nil {
+		return err
+	}
+
 	*in.list = append(*in.list, e)
-	if len(*in.list) < maxBatchLines {
+	if len(*in.list) < maxBatchLines && in.pendingExpanded < memory.PartBytes {
 		return nil
 	}
 	return in.flush()
@@ -169,6 +189,7 @@ func (in *request) addLine(e logs.Entry) error {
 
 // rejectLine records and counts an invalid line.
 func (in *request) rejectLine(err error) {
+	in.metaPairs = 0
 	in.rejections.add(err)
 	in.rejections.lines++
 	in.receiver.metrics.dropped.WithLabelValues(byContent).Inc()
@@ -199,12 +220,14 @@ func (in *request) flush() error {
 
 	clear(list) // the lines alias a body
 	*in.list = list[:0]
+	in.pendingExpanded = 0
 	return err
 }
 
 // addMeta adds a pair to the metadata of the next line. The bytes are not copied until finishMeta.
 func (in *request) addMeta(name, value []byte) {
-	if len(name) > 0 && len(value) > 0 {
+	in.metaPairs++
+	if len(name) > 0 && len(value) > 0 && in.metaPairs <= maxMetaPairs {
 		in.metaBuilder.Add(telemetry.Text(unsafeString(name)), telemetry.Text(unsafeString(value)))
 	}
 }

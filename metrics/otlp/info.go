@@ -7,6 +7,8 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/base/memory"
 )
 
 const (
@@ -15,6 +17,9 @@ const (
 	// extraInfoSamples is how many samples of target_info a request may have beyond one for each
 	// data point. It covers one day at the default lookback.
 	extraInfoSamples = 576
+
+	// extraInfoBytes limits the labels of these samples, each of which has all attributes of its resource.
+	extraInfoBytes = memory.PartBytes
 )
 
 // isTargetInfo reports whether a metric is target_info, with or without a namespace.
@@ -26,7 +31,8 @@ func isTargetInfo(name string) bool { return strings.HasSuffix(name, infoName) }
 // and the latest point of a resource. A single point without a timestamp would cause twelve million
 // of them, so the duration grows with the time that the resources span.
 func chooseLookback(metrics pmetric.Metrics) time.Duration {
-	var spanned float64 // nanoseconds; the sum may exceed an int64
+	var spanned float64  // nanoseconds; the sum may exceed an int64
+	var weighted float64 // the same, multiplied by the bytes of each resource
 	for _, resource := range metrics.ResourceMetrics().All() {
 		r := timeRange{earliest: math.MaxUint64}
 		for _, scope := range resource.ScopeMetrics().All() {
@@ -37,10 +43,21 @@ func chooseLookback(metrics pmetric.Metrics) time.Duration {
 		if r.latest > r.earliest {
 			spanned += float64(r.latest - r.earliest)
 		}
+		if r.latest > r.earliest && uint64(r.latest-r.earliest) >= uint64(defaultLookback/2) {
+			weighted += float64(r.latest-r.earliest) * float64(measureAttributes(resource.Resource().Attributes()))
+		}
 	}
 
-	lookback := 2 * spanned / float64(metrics.DataPointCount()+extraInfoSamples)
+	lookback := 2 * max(spanned/float64(metrics.DataPointCount()+extraInfoSamples), weighted/extraInfoBytes)
 	return max(defaultLookback, time.Duration(min(lookback, 1<<62)))
+}
+
+// measureAttributes returns the length of the names and values of m.
+func measureAttributes(m pcommon.Map) (bytes int) {
+	for name, value := range m.All() {
+		bytes += len(name) + len(value.AsString())
+	}
+	return bytes
 }
 
 type timeRange struct{ earliest, latest pcommon.Timestamp }

@@ -45,3 +45,16 @@ func TestUnknownOriginsAreConvertedTogether(t *testing.T) {
 		t.Errorf("got %d parts; want 1", parts)
 	}
 }
+
+func TestSamplesOfTargetInfoAreBoundedInBytes(t *testing.T) {
+	metrics := pmetric.NewMetrics()
+	resource := metrics.ResourceMetrics().AppendEmpty()
+	resource.Resource().Attributes().PutStr("a", string(make([]byte, 1<<20-1)))
+	points := resource.ScopeMetrics().AppendEmpty().Metrics().AppendEmpty().SetEmptyGauge().DataPoints()
+	points.AppendEmpty()
+	points.AppendEmpty().SetTimestamp(pcommon.Timestamp(24 * time.Hour))
+
+	if got := 24 * time.Hour / (chooseLookback(metrics) / 2); got != 8 {
+		t.Errorf("a resource of 1 MiB gets %d samples; want 8", got)
+	}
+}

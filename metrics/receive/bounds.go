@@ -28,7 +28,7 @@ var (
 				1: {PerByte: 32}, // references, which become labels
 				2: {Bytes: 48},   // samples
 				3: histogramField,
-				4: {Bytes: 80}, // exemplars
+				4: {Bytes: 80, Inner: &decodesize.Message{1: {PerByte: 32}}}, // exemplars
 			}},
 		},
 	}

@@ -40,6 +40,7 @@ type sample struct {
 const (
 	maxReportedErrors = 5       // in one response
 	maxLabelBytes     = 1 << 20 // of a name or a value
+	maxSeriesBytes    = 8 << 20 // of a label set, as for a scraped series
 )
 
 // addError records why a series or exemplar was skipped, for the response.
@@ -48,6 +49,14 @@ func (r *decodedRequest) addError(err error) {
 	if len(r.errs) < maxReportedErrors {
 		r.errs = append(r.errs, err)
 	}
+}
+
+// addExemplarError is like addError. It formats the labels of the series only for a reported error.
+func (r *decodedRequest) addExemplarError(of telemetry.Labels, err error) {
+	if len(r.errs) < maxReportedErrors {
+		err = fmt.Errorf("exemplar of %.1000s: %w", of, err)
+	}
+	r.addError(err)
 }
 
 // joinErrors returns the recorded errors as one, or nil.
@@ -62,25 +71,31 @@ func (r *decodedRequest) joinErrors() error {
 type labelBuilder struct {
 	builder   labels.ScratchBuilder
 	remaining int // budget for the labels of the request, in bytes
+	size      int // of the current label set
 }
 
 // reset starts a new label set.
-func (b *labelBuilder) reset() { b.builder.Reset() }
+func (b *labelBuilder) reset() {
+	b.builder.Reset()
+	b.size = 0
+}
 
 // addLabel validates and adds one label. A label with an empty value is omitted.
 func (b *labelBuilder) addLabel(name, value string) error {
+	b.remaining -= len(name) + len(value)
+	b.size += len(name) + len(value)
+
 	switch {
+	case b.remaining < 0:
+		return errTooLarge
+	case b.size > maxSeriesBytes:
+		return fmt.Errorf("labels of more than %d bytes", maxSeriesBytes)
 	case len(name) > maxLabelBytes || len(value) > maxLabelBytes:
 		return fmt.Errorf("a label of more than %d bytes", maxLabelBytes)
 	case !model.UTF8Validation.IsValidLabelName(name):
 		return fmt.Errorf("label name %q is not valid", name)
 	case !utf8.ValidString(value):
 		return fmt.Errorf("value %q of label %s is not valid UTF-8", value, name)
-	}
-
-	b.remaining -= len(name) + len(value)
-	if b.remaining < 0 {
-		return errTooLarge
 	}
 
 	if value != "" {

@@ -73,7 +73,7 @@ func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 	for _, e := range ts.Exemplars {
 		lset, err := decodeLabelsV1(e.Labels, builder, (*labelBuilder).buildLabels)
 		if err != nil {
-			r.addError(fmt.Errorf("exemplar of %s: %w", s.labels, err))
+			r.addExemplarError(s.labels, err)
 			continue
 		}
 		s.exemplars = append(s.exemplars, exemplar.Exemplar{

@@ -8,15 +8,22 @@ import (
 	"github.com/prometheus/prometheus/model/exemplar"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 
+	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // decodeV2 decodes io.prometheus.write.v2.Request. limit bounds its memory use. An error means that
 // the whole body is unusable. If typed is set, the type and unit of each series are added as
 // labels.
-func decodeV2(body []byte, limit int, typed bool) (decodedRequest, error) {
+func decodeV2(body []byte, limit int, typed bool, reserved *memory.Reservation) (decodedRequest, error) {
 	var req writev2.Request
 	if err := req.Unmarshal(body); err != nil {
+		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
+	}
+
+	// Beyond the limit, the builder skips the remaining series.
+	text := measureReferences(&req)
+	if err := reserved.Grow(int(min(text, int64(limit)))); err != nil {
 		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
 
@@ -26,6 +33,27 @@ func decodeV2(body []byte, limit int, typed bool) (decodedRequest, error) {
 		d.addSeries(&req.Timeseries[i])
 	}
 	return d.out, nil
+}
+
+// measureReferences returns the length of the symbols of req, counted once for each reference.
+func measureReferences(req *writev2.Request) (bytes int64) {
+	add := func(refs ...uint32) {
+		for _, ref := range refs {
+			if uint64(ref) < uint64(len(req.Symbols)) {
+				bytes += int64(len(req.Symbols[ref]))
+			}
+		}
+	}
+
+	for i := range req.Timeseries {
+		ts := &req.Timeseries[i]
+		add(ts.LabelsRefs...)
+		add(ts.Metadata.HelpRef, ts.Metadata.UnitRef)
+		for k := range ts.Exemplars {
+			add(ts.Exemplars[k].LabelsRefs...)
+		}
+	}
+	return bytes
 }
 
 // A decoderV2 turns references to symbols into labels.
@@ -48,7 +76,7 @@ func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
 		e := &ts.Exemplars[i]
 		lset, err := d.decodeLabels(e.LabelsRefs, (*labelBuilder).buildLabels)
 		if err != nil {
-			d.out.addError(fmt.Errorf("exemplar of %s: %w", s.labels, err))
+			d.out.addExemplarError(s.labels, err)
 			continue
 		}
 		s.exemplars = append(s.exemplars, exemplar.Exemplar{
@@ -138,6 +166,12 @@ func (d *decoderV2) decodeMetadata(ts *writev2.TimeSeries, name string) (*teleme
 	unit, err := d.lookupSymbol(ts.Metadata.UnitRef)
 	if err != nil {
 		return nil, err
+	}
+
+	// A sink copies the texts for each family, and the unit may become a label.
+	d.builder.remaining -= len(help) + len(unit)
+	if len(unit) > maxLabelBytes {
+		return nil, fmt.Errorf("a unit of more than %d bytes", maxLabelBytes)
 	}
 
 	t, known := typesV2[ts.Metadata.Type]

@@ -173,6 +173,12 @@ func (r *Receiver) Run(ctx context.Context) {
 // writeStats counts the items of a request that the sink has accepted.
 type writeStats struct{ samples, histograms, exemplars int }
 
+func (s *writeStats) add(other writeStats) {
+	s.samples += other.samples
+	s.histograms += other.histograms
+	s.exemplars += other.exemplars
+}
+
 // errRulesChanging means that the rules of the sink changed during every attempt to append.
 var errRulesChanging = errors.New("the rules of the receivers keep changing")
 
@@ -222,10 +228,7 @@ func (r *Receiver) storeSeries(s *receiverState, list []series) (writeStats, err
 		if err != nil {
 			return done, err
 		}
-
-		done.samples += n.samples
-		done.histograms += n.histograms
-		done.exemplars += n.exemplars
+		done.add(n)
 	}
 
 	r.metrics.forwarded.Add(float64(done.samples + done.histograms))

@@ -139,9 +139,9 @@ func (r *Receiver) handleWrite(
 	}
 	r.families.storeMetadata(tenant, in.families)
 
-	n, err := r.storeSeries(s, in.series)
+	n, err := r.storeInParts(req.Context(), s, in.series)
 	if err != nil {
-		return writeStats{}, fmt.Errorf("append: %w", err)
+		return writeStats{}, err
 	}
 
 	release() // a commit takes time, but no memory
@@ -210,7 +210,7 @@ func decodeRequest(cfg Config, message string, body []byte, reserved *memory.Res
 	}
 
 	if message == MessageV2 {
-		return decodeV2(body, limit, cfg.Typed)
+		return decodeV2(body, limit, cfg.Typed, reserved)
 	}
 	return decodeV1(body, limit)
 }

@@ -38,11 +38,10 @@ func (s *blockSet) setLanes(n int) {
 	}
 }
 
-// getOpenBlock returns a block of the lane with fewer than maxItems items, opening one if
-// necessary.
+// getOpenBlock returns a block of the lane that is not full, opening one if necessary.
 func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 	last := s.open[lane]
-	if last != nil && last.Kind == kind && last.Items() < maxItems {
+	if last != nil && last.Kind == kind && !last.IsFull(maxItems) {
 		return last
 	}
 	s.sealLane(lane)

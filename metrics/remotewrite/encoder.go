@@ -273,7 +273,7 @@ func (e *encoder) countDroppedExemplar(reason string) {
 
 // getOpenBlock returns a block with space for at least one more item.
 func (e *encoder) getOpenBlock() *wire.Block {
-	if e.block == nil || e.block.Items() >= e.cfg.Queue.MaxSamples {
+	if e.block == nil || e.block.IsFull(e.cfg.Queue.MaxSamples) {
 		e.addPendingBytes()
 		e.block = e.blocks.getOpenBlock(e.kind, e.lane, e.cfg.Queue.MaxSamples)
 		e.startSize = e.block.Size()

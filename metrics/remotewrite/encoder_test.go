@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -109,4 +110,33 @@ func TestHistogramsDroppedByRulesAreNotCountedAsOmitted(t *testing.T) {
 			t.Errorf("%v histograms counted; log:\n%s", n, &log)
 		}
 	})
+}
+
+func TestLongLabelsMakeRequestsSmaller(t *testing.T) {
+	for _, tenant := range []string{"", "a"} {
+		synctest.Test(t, func(t *testing.T) {
+			const labelBytes, samples = 256 << 10, 80
+			g := newRig(t, nil)
+			lset := labels.FromStrings("__name__", "m", "plan", strings.Repeat("x", labelBytes))
+			h := g.Resolve(withTenant(tenant, lset), nil)
+
+			b := telemetry.Batch{Epoch: g.Epoch()}
+			for at := range int64(samples) {
+				b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: at})
+			}
+			if err := g.Append(&b); err != nil {
+				t.Fatal(err)
+			}
+			g.close()
+
+			for _, r := range g.rcv.listRequests() {
+				if len(r.points)*labelBytes > wire.MaxRequestBytes {
+					t.Errorf("tenant %q: a request has %d samples", tenant, len(r.points))
+				}
+			}
+			if n := len(g.rcv.points()); n != samples {
+				t.Errorf("tenant %q: %d samples have arrived; want %d", tenant, n, samples)
+			}
+		})
+	}
 }

@@ -43,10 +43,13 @@ func (e *endpoint) recordKind() uint8 {
 	return wire.KindWrite1
 }
 
-// Open validates a queue record and returns its number of items.
+// Open validates a queue record and returns its number of items. Large items count as several, so that
+// merged records stay within wire.MaxRequestBytes.
 func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 	_, r, err := openRecord(rec)
-	return r.Items(), err
+	size, _ := s2.DecodedLen(r.Body) // 0 if it is unknown
+	share := int64(min(size, wire.MaxRequestBytes)) * int64(e.config.Load().Queue.MaxSamples) / wire.MaxRequestBytes
+	return max(r.Items(), int(share)), err
 }
 
 // Post sends recs in the version that the receiver supports. If the response suggests an

@@ -12,12 +12,17 @@ import (
 // Expand reserves the memory of a component that repeats shared attributes for each item, and then
 // calls consume. A small request can take gigabytes that way.
 func Expand(account *memory.Account, estimate func() int, consume func() error) error {
+	reserved := account.ReserveForRequest()
+	defer reserved.Release()
+
+	var err error
 	if account.Limit() < memory.Unlimited {
-		reserved := account.ReserveForRequest()
-		defer reserved.Release()
-		if err := reserved.Grow(estimate()); err != nil {
-			return otel.ConvertRequestError(err).Err()
-		}
+		err = reserved.Grow(estimate())
+	} else {
+		err = memory.CheckExpansion(int64(estimate()))
+	}
+	if err != nil {
+		return otel.ConvertRequestError(err).Err()
 	}
 
 	return consume()
@@ -45,16 +50,47 @@ func measureCopy(resource pcommon.Resource, scope pcommon.InstrumentationScope) 
 	return structBytes + attributeBytes*(r.Len()+s.Len()) + 2*text
 }
 
-// EstimateLines returns the memory of log lines that each contain their resource and scope.
-func EstimateLines(data plog.Logs) (bytes int) {
-	for _, r := range data.ResourceLogs().All() {
-		resource := measureText(r.Resource().Attributes())
-		for _, s := range r.ScopeLogs().All() {
-			shared := resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name())
-			bytes += s.LogRecords().Len() * 2 * shared // the line, and its record
+// measureFlattened returns the memory of v as pairs of logfmt, whose keys repeat the names above them.
+// keyBytes is the length of these names.
+func measureFlattened(keyBytes int, v pcommon.Value) (bytes int) {
+	switch v.Type() {
+	case pcommon.ValueTypeMap:
+		bytes = measureFlattenedMap(keyBytes, v.Map())
+	case pcommon.ValueTypeSlice:
+		for _, inner := range v.Slice().All() {
+			bytes += measureFlattened(keyBytes+len("_0"), inner)
 		}
+	case pcommon.ValueTypeStr:
+		bytes = len(v.Str())
+	case pcommon.ValueTypeBytes:
+		bytes = v.Bytes().Len()
+	}
+
+	const syntaxBytes = len(`_="" `)
+	return bytes + keyBytes + syntaxBytes
+}
+
+func measureFlattenedMap(keyBytes int, m pcommon.Map) (bytes int) {
+	for name, value := range m.All() {
+		bytes += measureFlattened(keyBytes+len(name), value)
 	}
 	return bytes
+}
+
+// EstimateLines returns the memory of log lines that each contain their resource and scope. Each record
+// chooses its format, so the estimate is for the largest.
+func EstimateLines(data plog.Logs) (bytes int) {
+	for _, r := range data.ResourceLogs().All() {
+		resource := measureFlattenedMap(0, r.Resource().Attributes())
+		for _, s := range r.ScopeLogs().All() {
+			scope := s.Scope()
+			shared := resource + measureFlattenedMap(0, scope.Attributes()) + len(scope.Name()) + len(scope.Version())
+			for _, record := range s.LogRecords().All() {
+				bytes += shared + measureFlattened(0, record.Body()) + measureFlattenedMap(0, record.Attributes())
+			}
+		}
+	}
+	return 2 * bytes // the line, and its record
 }
 
 // EstimateLabelled returns the memory of samples whose labels have the given total length.
@@ -73,16 +109,44 @@ func EstimateSamples(data pmetric.Metrics, resourceLabels bool) (bytes int) {
 
 		for _, s := range r.ScopeMetrics().All() {
 			shared := resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name())
+			shared += len(s.Scope().Version()) + len(s.SchemaUrl())
 			for _, m := range s.Metrics().All() {
-				removePoints(m, func(attributes pcommon.Map, buckets int) bool {
-					samples := 1
-					if m.Type() == pmetric.MetricTypeHistogram || m.Type() == pmetric.MetricTypeSummary {
-						samples = buckets + 2
-					}
-					bytes += samples * EstimateLabelled(1, shared+len(m.Name())+measureText(attributes))
-					return false
-				})
+				bytes += estimateMetric(m, shared+len(m.Name()))
 			}
+		}
+	}
+	return bytes
+}
+
+// estimateMetric is EstimateSamples for a metric, whose series share labels of the given length. It does
+// not modify m, which may be read-only.
+func estimateMetric(m pmetric.Metric, shared int) (bytes int) {
+	// An exemplar is encoded with the labels of its series, like a sample.
+	add := func(attributes pcommon.Map, items int) {
+		bytes += items * EstimateLabelled(1, shared+measureText(attributes))
+	}
+	addNumbers := func(points pmetric.NumberDataPointSlice) {
+		for _, p := range points.All() {
+			add(p.Attributes(), 1+p.Exemplars().Len())
+		}
+	}
+
+	switch m.Type() {
+	case pmetric.MetricTypeGauge:
+		addNumbers(m.Gauge().DataPoints())
+	case pmetric.MetricTypeSum:
+		addNumbers(m.Sum().DataPoints())
+	case pmetric.MetricTypeHistogram:
+		for _, p := range m.Histogram().DataPoints().All() {
+			add(p.Attributes(), 2+p.BucketCounts().Len()+p.Exemplars().Len())
+		}
+	case pmetric.MetricTypeExponentialHistogram:
+		for _, p := range m.ExponentialHistogram().DataPoints().All() {
+			add(p.Attributes(), 1+p.Exemplars().Len())
+		}
+	case pmetric.MetricTypeSummary:
+		for _, p := range m.Summary().DataPoints().All() {
+			add(p.Attributes(), 2+p.QuantileValues().Len())
 		}
 	}
 	return bytes

@@ -13,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/decodesize"
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/profiles"
 )
 
 // readBody returns the body of a request, decompressed if its Content-Encoding is gzip.
@@ -132,4 +133,18 @@ func (r *rawRequest) decode(ctx context.Context) (req pushRequest, err error) {
 
 	err = r.codec.Codec.Unmarshal(r.body, &req)
 	return req, err
+}
+
+// reserveLabels reserves the memory of the labels in the records of a queue, which repeat those of a
+// series for each profile.
+func reserveLabels(ctx context.Context, list []profiles.Profile) error {
+	var bytes int64
+	for _, p := range list {
+		bytes += int64(p.Labels.ByteSize())
+	}
+	if err := memory.CheckExpansion(bytes); err != nil {
+		return err
+	}
+
+	return ctx.Value(reservationKey{}).(*memory.Reservation).Grow(2 * int(bytes)) // the records, and their write
 }

@@ -29,6 +29,12 @@ func TestRequestsBeyondALimitAreRejected(t *testing.T) {
 	f(PathPush, proto, manyLabels, http.StatusBadRequest, "501 labels")
 	f(PathPush, proto, bytes.Repeat([]byte{0x0a, 0}, 100_000), http.StatusTooManyRequests, "send smaller requests")
 	f(PathPush, "application/json", []byte(`{"series":[`+strings.Repeat("{},", 100_000)), http.StatusTooManyRequests, "send smaller requests")
+	longLabels := `{"series":[{"labels":[{"name":"a","value":"` + strings.Repeat("x", 100_000) + `"}],"samples":[`
+	withProfiles := func(n int) []byte {
+		return []byte(longLabels + strings.Repeat(`{"rawProfile":"eA=="},`, n-1) + `{"rawProfile":"eA=="}]}]}`)
+	}
+	f(PathPush, "application/json", withProfiles(10), http.StatusOK, "")
+	f(PathPush, "application/json", withProfiles(1000), http.StatusTooManyRequests, "send smaller requests")
 	f(ingest, "text/plain", make([]byte, 11<<20), http.StatusRequestEntityTooLarge, "send smaller requests")
 	heap.SetLive(20 << 20)
 	f(PathPush, proto, make([]byte, 1<<20), http.StatusServiceUnavailable, "not enough memory")

@@ -123,6 +123,10 @@ func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawReque
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 
+	if err := reserveLabels(ctx, list); err != nil {
+		return nil, convertError(err)
+	}
+
 	if err := r.forwardProfiles(ctx, list); err != nil {
 		code := connect.CodeInternal
 		if errors.Is(err, profiles.ErrLabels) {

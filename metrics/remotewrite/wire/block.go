@@ -77,6 +77,20 @@ func (c Counts) Minus(d Counts) Counts {
 // Items returns the count that max_samples_per_send limits.
 func (c Counts) Items() int { return c.Samples + c.Histograms + c.Exemplars }
 
+// MaxRequestBytes is the uncompressed size at which a request is full, whatever the number of its items.
+// Long labels are repeated for each item, and dividing a request decompresses it. Receivers accept
+// 32 MiB or more, and 2,000 usual samples have less than 1 MiB.
+const MaxRequestBytes = 8 << 20
+
+// IsFull reports whether b has maxItems items or MaxRequestBytes.
+func (b *Block) IsFull(maxItems int) bool {
+	size := b.rawSize
+	if b.Kind == KindWrite2 {
+		size += len(b.sym.bytes)
+	}
+	return b.Items() >= maxItems || size >= MaxRequestBytes
+}
+
 // Reset empties b and keeps its memory.
 func (b *Block) Reset(kind uint8, lane, lanes uint16) {
 	*b = Block{

@@ -16,7 +16,7 @@ type View struct {
 }
 
 // AddSamplesLocked writes the leading samples of list and returns the number consumed. It stops at
-// the first sample that does not belong to v, or when b has limit items, and skips series that the
+// the first sample that does not belong to v, or when b is full for limit items, and skips series that the
 // rules drop. It is equivalent to repeated AddSample calls without start timestamps, at less than
 // half the cost. The caller must hold the table's read lock.
 func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n int) {
@@ -26,7 +26,7 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 		b.sym.metadata = b.sym.metadata[:0]
 	}
 
-	for room := limit - b.Items(); room > 0 && n < len(list); room = limit - b.Items() {
+	for n < len(list) && !b.IsFull(limit) {
 		k, ours := v.ID.Index(list[n].Handle)
 		if !ours {
 			return n
@@ -38,7 +38,7 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 		}
 
 		b.startPiece()
-		next := list[n:min(len(list), n+room)]
+		next := list[n:min(len(list), n+limit-b.Items())]
 		// The shadow encoder needs each sample by itself.
 		if b.shadow != nil {
 			next = next[:1]
