@@ -33,6 +33,7 @@ PROMISES := $(PROMISES)|StaleDiscoveryCostsNoSlotAfterTheTakeover|LoadIsEvenedOu
 PROMISES := $(PROMISES)|LocalityIsRolledOutAtNoSlot|DemoLosesNothingAndMissesNoSlot
 PROMISES := $(PROMISES)|OutageLosesNothing|KillLosesNothingCommitted
 PROMISES := $(PROMISES)|LogLinesArriveThroughKillsRotationsAndOutages|PausesOfAllNodesCostNoSlot
+PROMISES := $(PROMISES)|DeadlyTargetIsSetAsideAndThenCostsNoSlot
 PROMISED  = ^Test($(PROMISES))$$
 
 # Steps of make test.

@@ -45,6 +45,7 @@ var (
 // rules has the rule for each code. A test compares it with the table in docs/data-flow.md.
 var rules = map[condition.Code]rule{
 	condition.TargetsDown:          {SeverityWarning, AboutTargets, runbookTargetsDown, nil},
+	condition.TargetSetAside:       {SeverityWarning, AboutComponent, runbookSetAside, nil},
 	condition.JobLost:              {SeverityWarning, AboutTargets, runbookJobLost, nil},
 	condition.TargetsUnowned:       {SeverityLost, AboutCluster, runbookUnowned, nil},
 	condition.TargetsMultiplyOwned: {SeverityWarning, AboutCluster, runbookMultiplyOwned, nil},
@@ -96,6 +97,7 @@ var rules = map[condition.Code]rule{
 	condition.ConfigRejected:     {SeverityWarning, AboutCluster, runbookLoadFailed, nil},
 	condition.ConfigDrift:        {SeverityWarning, AboutCluster, runbookDrift, nil},
 	condition.NodeGone:           {SeverityWarning, AboutCluster, runbookDeadNode, nil},
+	condition.CrashLoop:          {SeverityWarning, AboutCluster, runbookCrashLoop, nil},
 	condition.NodeSilent:         {SeverityWarning, AboutCluster, runbookSilent, nil},
 	condition.NodeOutdated:       {SeverityWarning, AboutCluster, runbookOutdated, nil},
 	condition.NodeFault:          {SeverityWarning, AboutCluster, runbookNodeFault, nil},

@@ -26,6 +26,8 @@ const (
 	runbookRoutesOpen       = "runbooks#the-routes-for-peers-are-open"
 	runbookSeriesRejected   = "runbooks#divvyseriesrejected"
 	runbookSilent           = "runbooks#divvynodessilent"
+	runbookSetAside         = "runbooks#a-target-is-set-aside"
+	runbookCrashLoop        = "runbooks#a-node-keeps-crashing"
 	runbookSlotsMissed      = "runbooks#divvyslotsmissed"
 	runbookStopped          = "runbooks#a-reload-has-stopped-a-pipeline"
 	runbookStorageDamaged   = "runbooks#stored-data-is-damaged"

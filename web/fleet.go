@@ -111,6 +111,10 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 		if s.cfg.Scale != nil {
 			mux.HandleFunc("GET "+root+fleetAPI+"scale", s.serveScale)
 		}
+		if s.cfg.Release != nil {
+			serve := jsonHandler(func(r *http.Request) (any, error) { return s.cfg.Release(r.FormValue("target")), nil })
+			mux.Handle("POST "+root+fleetAPI+"release", s.maskSecrets(serve))
+		}
 		if s.cfg.PlanState != nil {
 			get("plan-state", func(r *http.Request) (any, error) { return s.cfg.PlanState(r.Context()), nil })
 		}

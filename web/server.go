@@ -65,6 +65,9 @@ type Config struct {
 	// Scale returns the number of nodes that the cluster needs, or why it is not known. It may be nil.
 	Scale func() (autoscale.Result, error)
 
+	// Release ends the quarantine of the targets with this text in their URL, and returns the URLs. It may be nil.
+	Release func(text string) []string
+
 	// PlanState returns the response for divvy fleet plan. It may be nil.
 	PlanState func(context.Context) any
 

@@ -24,6 +24,7 @@ const (
 	TargetsMultiplyOwned Code = "targets-multiply-owned"
 	TargetsDiffer        Code = "targets-differ"
 	TargetsDuplicated    Code = "targets-duplicated"
+	TargetSetAside       Code = "target-set-aside"
 	JobLost              Code = "job-lost"
 	ScrapesSkipped       Code = "scrapes-skipped"
 )
@@ -47,6 +48,7 @@ const (
 // Codes of the cluster.
 const (
 	NodeGone           Code = "node-gone"
+	CrashLoop          Code = "crash-loop"
 	NodeSilent         Code = "node-silent"
 	NodeOutdated       Code = "node-outdated"
 	NodeFault          Code = "node-fault"

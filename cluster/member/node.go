@@ -100,6 +100,9 @@ func (n *Node) Watched() []string {
 	return names
 }
 
+// LastDeath returns when a member has last died, or a time long ago. It is updated before the View.
+func (n *Node) LastDeath() time.Time { return time.UnixMilli(n.state.lastDeath.Load()) }
+
 // Stage returns the stage of this node.
 func (n *Node) Stage() roster.Stage { return n.state.currentStage() }
 

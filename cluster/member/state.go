@@ -24,10 +24,11 @@ type clusterState struct {
 
 	isGossipOpen bool // clients without credentials can write to the gossip
 
-	view     *cell.Cell[owner.View]
-	watched  *cell.Cell[[]roster.Entry]   // peers to keep a lifeline to
-	metadata atomic.Pointer[[]byte]       // this node's entry for the gossip
-	pulse    atomic.Pointer[roster.Pulse] // currentPulse replaces its Clock
+	view      *cell.Cell[owner.View]
+	watched   *cell.Cell[[]roster.Entry]   // peers to keep a lifeline to
+	metadata  atomic.Pointer[[]byte]       // this node's entry for the gossip
+	pulse     atomic.Pointer[roster.Pulse] // currentPulse replaces its Clock
+	lastDeath atomic.Int64                 // see Node.LastDeath; Unix ms
 
 	mu          sync.Mutex // guards the fields below
 	roster      *roster.Roster
@@ -176,6 +177,7 @@ func (s *clusterState) publishLocked(now time.Time) {
 		s.changes = c
 		metadata := roster.EncodeMetadata(s.roster.Self())
 		s.metadata.Store(&metadata)
+		s.lastDeath.Store(max(s.lastDeath.Load(), s.roster.FindLastDeath().UnixMilli()))
 		s.view.Set(s.roster.View())
 		s.counters.publishing.Observe(time.Since(begin).Seconds())
 	}

@@ -133,6 +133,7 @@ func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*
 		Self:        env.Self,
 		View:        view,
 		Lease:       lease,
+		Quarantine:  env.Quarantine,
 		Log:         env.Log,
 		Registry:    env.Registry,
 		Dial:        dialNetwork(env),

@@ -234,6 +234,7 @@ func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 		Self:              env.Self,
 		View:              env.View,
 		Lease:             env.Lease,
+		Quarantine:        env.Quarantine,
 		Log:               env.Log,
 		Registry:          env.Registry,
 		Dial:              env.Dial,

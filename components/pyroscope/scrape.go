@@ -130,6 +130,7 @@ func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 		Self:        env.Self,
 		View:        env.View,
 		Lease:       env.Lease,
+		Quarantine:  env.Quarantine,
 		Log:         env.Log,
 		Registry:    env.Registry,
 		Live:        env.Live,

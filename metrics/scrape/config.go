@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -71,6 +72,8 @@ type Config struct {
 	// Registry. It may be nil.
 	Commons *Commons
 
+	Quarantine *quarantine.Quarantine // sets fatal targets aside; may be nil
+
 	Memory *memory.Account // admits the growth of pages; nil: any
 
 	// Live receives the scrapes and their samples, and Flow counts them. Both may be nil.
@@ -98,6 +101,7 @@ func (c *Config) keepFixedFields(before *Config) {
 	c.Dial = before.Dial
 	c.SendMessage = before.SendMessage
 	c.Reaches = before.Reaches
+	c.Quarantine = before.Quarantine
 }
 
 // Validate returns all errors of c, joined. It does not modify c.

@@ -48,6 +48,10 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 		return fetch.Page{}, fetch.NewStatusError(resp.Status, body)
 	}
 
+	if err := j.watchResponse(ctx); err != nil {
+		return fetch.Page{}, err
+	}
+
 	bounds := &fetch.Request{Size: j.size, Limit: s.cfg.Limits.MaxBody(), Memory: s.cfg.Memory}
 	pg, err := s.pagePool.ReadPage(ctx, resp.Body, resp.ContentLength, bounds)
 	pg.Encoding = fetch.EncodingOf(resp.Header.Get("Content-Encoding"))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -38,6 +39,9 @@ type job struct {
 	lane        lane   // in which the page is parsed; afterwards that for the next page
 	err         error  // why there is no page
 	lastPage    keptPage
+
+	watched  *quarantine.Target // nil: the response is not watched
+	survived func()             // ends the watch; nil: it has not begun
 
 	connCutoff time.Time // an older connection is not used; zero: any is
 	renew      bool      // net/http may have a connection from before connCutoff

@@ -236,7 +236,7 @@ func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 	j := newJob(t, d)
 	j.set = p.set
 	j.sink = p.sink
-	j.err = cmp.Or(p.inventory.limitErr, backoffErr)
+	j.err = cmp.Or(p.inventory.limitErr, backoffErr, j.checkQuarantineLocked(d))
 	j.unconfirmed = unconfirmed
 	p.scraper.startLocked(j)
 }

@@ -38,7 +38,7 @@ func (s *scraper) startLocked(j *job) {
 	wasIdle := t.isIdle()
 	t.beginScrape(j.slot)
 
-	needsNetHTTP := j.set.credentials == nil || t.id.addr == "" || t.unusual == t.id
+	needsNetHTTP := j.set.credentials == nil || t.id.addr == "" || t.unusual == t.id || j.watched != nil
 	canFetch := j.err == nil && !needsNetHTTP
 	switch {
 	case canFetch && wasIdle:
@@ -56,6 +56,8 @@ func (s *scraper) startLocked(j *job) {
 // scrapeWithNetHTTP scrapes the target and appends the samples in one batch. It occupies a
 // goroutine and a buffer while it waits for the target.
 func (s *scraper) scrapeWithNetHTTP(j *job) scrapecache.Result {
+	defer j.endWatch()
+
 	var pg fetch.Page
 	if j.err == nil {
 		ctx, cancel := context.WithDeadline(context.Background(), j.start.Add(j.id.Timeout))

@@ -35,6 +35,7 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -126,6 +127,9 @@ type Env struct {
 	Self  string                 // this node's name in View
 	View  *cell.Cell[owner.View] // cluster membership
 	Lease *schedule.Lease        // how long View is valid; nil means indefinitely
+
+	// Quarantine sets the targets aside that end the process. It may be nil.
+	Quarantine *quarantine.Quarantine
 
 	// Sharing provides shared discovery with the pods that this node needs. It is nil without a
 	// cluster.

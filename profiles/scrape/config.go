@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -45,13 +46,14 @@ type Config struct {
 	// they finish or time out.
 	Drain time.Duration
 
-	Self     string                 // this node's name in View
-	View     *cell.Cell[owner.View] // determines the owner of each slot
-	Lease    *schedule.Lease        // how long View may be acted upon; nil: always
-	Log      *slog.Logger           // nil discards
-	Registry prometheus.Registerer  // nil: metrics are not exposed
-	Live     *live.Feed             // receives a line for each profile; may be nil
-	Flow     *live.Flow             // counts profiles; may be nil
+	Self       string                 // this node's name in View
+	View       *cell.Cell[owner.View] // determines the owner of each slot
+	Quarantine *quarantine.Quarantine // sets fatal targets aside; may be nil
+	Lease      *schedule.Lease        // how long View may be acted upon; nil: always
+	Log        *slog.Logger           // nil discards
+	Registry   prometheus.Registerer  // nil: metrics are not exposed
+	Live       *live.Feed             // receives a line for each profile; may be nil
+	Flow       *live.Flow             // counts profiles; may be nil
 
 	// Dial connects to targets; nil is a plain net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)

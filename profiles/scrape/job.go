@@ -49,6 +49,7 @@ type job struct {
 	slot          time.Time
 	late          time.Duration
 	caughtUp      bool
+	isNew         bool      // another node, or none, has served the previous slot
 	started       time.Time // has a monotonic clock reading
 	seconds       int
 	term          handover.Term // of the source, when the job began
@@ -98,6 +99,11 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	start := time.Now()
 	defer func() { r.duration = time.Since(start) }()
 
+	watched, err := j.checkQuarantine()
+	if err != nil {
+		return jobResult{err: err}
+	}
+
 	ctx, cancel := context.WithTimeout(p.requestCtx, j.timeout())
 	defer cancel()
 	url := j.req.url
@@ -116,6 +122,14 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 
 	p.markFetched(j)
 	p.awaitBaseline(j)
+
+	if watched != nil {
+		survived, err := j.set.cfg.Quarantine.Watch(p.requestCtx, *watched)
+		if err != nil {
+			return jobResult{err: err, missed: p.requestCtx.Err() != nil}
+		}
+		defer survived()
+	}
 
 	w := <-p.workspaces
 	defer func() {

@@ -280,6 +280,7 @@ func (p *Pool) serveLocked(r schedule.Round) {
 
 // startSlotLocked starts the profiles of a slot. The caller must hold mu.
 func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
+	isNew := !t.isOwned
 	t.isOwned = true
 	scrape := &slotScrape{
 		slot:      d.Slot,
@@ -307,6 +308,7 @@ func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
 			slot:          d.Slot,
 			late:          d.Late,
 			caughtUp:      d.CaughtUp,
+			isNew:         isNew,
 			started:       scrape.started,
 			term:          s.custody.Term(),
 			baselineReady: s.baselineReady,

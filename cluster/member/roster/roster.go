@@ -139,6 +139,16 @@ func (r *Roster) Entries() []Entry {
 	return list
 }
 
+// FindLastDeath returns the latest DownAt of the retained entries, or the zero time.
+func (r *Roster) FindLastDeath() (last time.Time) {
+	for _, p := range r.table.peers {
+		if p.Down {
+			last = maxTime(last, p.DownAt)
+		}
+	}
+	return last
+}
+
 // Living returns the entries of the peers that have not departed, sorted by name.
 func (r *Roster) Living(now time.Time) []Entry {
 	list := make([]Entry, 0, len(r.table.peers))

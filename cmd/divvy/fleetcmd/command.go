@@ -59,7 +59,7 @@ func New(cfg Config) *cobra.Command {
 	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "print the JSON response of the node unchanged")
 
 	cmd.AddCommand(
-		newStatus(s), newCoverage(s), newSimulate(s), newTop(s), newTap(s), newPlan(s), newWhy(s),
+		newStatus(s), newCoverage(s), newSimulate(s), newTop(s), newTap(s), newPlan(s), newWhy(s), newRelease(s),
 		s.withProblemCount(newTargets(s)),
 		s.withProblemCount(newOwner(s)),
 		s.withProblemCount(newLogs(s)),

@@ -130,6 +130,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 	c.cluster.remote = c.loader.remote
 	c.registry.MustRegister(c.loader.remote)
 
+	c.cluster.quarantine = c.openQuarantine()
 	env := component.Env{
 		Log:        c.log,
 		Dir:        c.cfg.StoragePath,
@@ -137,6 +138,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		Self:       c.cfg.Cluster.Node.Name,
 		View:       view,
 		Lease:      c.cluster.lease(),
+		Quarantine: c.cluster.quarantine,
 		Dial:       c.dial,
 		MemoryAddr: c.cfg.HTTP.MemoryAddr,
 		Gatherer:   addAlloyNames(c.registry),
@@ -214,6 +216,7 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 		Secrets:    c.output.secrets,
 
 		Scale:          c.cluster.loadScale,
+		Release:        c.cluster.quarantine.Release,
 		PlanState:      func(ctx context.Context) any { return c.describeState(ctx) },
 		TrySnippet:     new(snippetRunner).run,
 		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
@@ -314,6 +317,7 @@ func (c *Collector) Run(ctx context.Context) error {
 
 	var background, workers sync.WaitGroup
 	background.Go(func() { c.pipeline.RecordBalances(gossip) })
+	background.Go(func() { c.cluster.quarantine.Run(gossip) })
 	background.Go(func() { c.cluster.followCredentials(gossip) })
 	background.Go(func() { watchCPULimit(ctx, &c.cluster.cpuFaults) })
 	if m := c.cluster; m.node != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/lookup"
 	"github.com/divvy-collector/divvy/cluster/member"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/cluster/standaside"
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
@@ -66,6 +67,8 @@ type clusterMember struct {
 	leaving   chan struct{} // closed when the node begins to leave
 	intervals intervalCache
 	cpuFaults condition.Set // see watchCPULimit
+
+	quarantine *quarantine.Quarantine
 
 	topology build.ZoneWatcher   // finds zones; nil without a cluster
 	adviser  *balancer.Adviser   // balances the load; nil without a cluster

@@ -240,7 +240,7 @@ func convertEntry(e roster.Entry) fleet.Peer {
 
 // listConditions returns the faults and notes of this node in the cluster.
 func (m *clusterMember) listConditions() []condition.Condition {
-	list := m.cpuFaults.List()
+	list := append(m.cpuFaults.List(), m.quarantine.Conditions()...)
 	if err := m.certificateError.Load(); err != nil {
 		list = append(list, condition.Condition{Code: condition.CertificateFailing, Detail: (*err).Error()})
 	}

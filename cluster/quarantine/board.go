@@ -1,0 +1,107 @@
+package quarantine
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/base/backoff"
+)
+
+const (
+	// maxStrikes sets a target aside. The first death records no strike, so the target ends three processes.
+	maxStrikes = 2
+
+	// Each retry may end a process, which Kubernetes restarts after at most five minutes. An innocent
+	// target waits for the first retry.
+	minBackoff = 5 * time.Minute
+	maxBackoff = 6 * time.Hour
+
+	// sheetLifetime is how long a sheet without marks, or with only single strikes, is kept after its last
+	// change. It spans minCrashes restarts at the longest delay of Kubernetes.
+	sheetLifetime = 30 * time.Minute
+
+	// markLifetime applies to the other marks. It exceeds maxBackoff, so a retry finds the earlier strikes.
+	markLifetime = 24 * time.Hour
+)
+
+// A mark records that a process has begun to read a response, or with no Strikes, that the target is cleared.
+type mark struct {
+	Target
+	Strikes int       `json:"strikes"`
+	At      time.Time `json:"at"`
+}
+
+// retryAt returns until when the target is set aside, or the zero time.
+func (m mark) retryAt() time.Time {
+	if m.Strikes < maxStrikes {
+		return time.Time{}
+	}
+	return m.At.Add(backoff.Delay(minBackoff, maxBackoff, m.Strikes-maxStrikes))
+}
+
+// A sheet has the marks of one process. Its slices are never changed in place.
+type sheet struct {
+	Node       string    `json:"node"`
+	Version    int       `json:"version"` // rises with each change
+	ChangedAt  time.Time `json:"changed_at"`
+	HasStopped bool      `json:"stopped,omitempty"` // the process has ended normally
+
+	Reading []mark `json:"reading,omitempty"`
+	Cleared []mark `json:"cleared,omitempty"`
+}
+
+// isNeeded reports whether s can still affect a decision.
+func (s sheet) isNeeded(now time.Time) bool {
+	isLasting := func(m mark) bool { return m.Strikes != 1 && now.Sub(m.At) < markLifetime }
+	return now.Sub(s.ChangedAt) < sheetLifetime || slices.ContainsFunc(slices.Concat(s.Reading, s.Cleared), isLasting)
+}
+
+// A board has sheets by the random ID of their process. Its JSON is the format on disk and between nodes.
+type board map[string]sheet
+
+// merge adds the later sheets of other, and removes the expired ones except own.
+func (b board) merge(other board, own string, now time.Time) {
+	for id, s := range other {
+		if known, ok := b[id]; !ok || s.Version > known.Version {
+			b[id] = s
+		}
+	}
+	maps.DeleteFunc(b, func(id string, s sheet) bool { return id != own && !s.isNeeded(now) })
+}
+
+// listStrikes returns the highest mark of each target since it was last cleared. The responses that the
+// process own is reading are no strikes for itself.
+func (b board) listStrikes(own string) map[uint64]mark {
+	clearedAt := map[uint64]time.Time{}
+	for _, s := range b {
+		for _, m := range s.Cleared {
+			if m.At.After(clearedAt[m.Key]) {
+				clearedAt[m.Key] = m.At
+			}
+		}
+	}
+
+	strikes := map[uint64]mark{}
+	for id, s := range b {
+		for _, m := range s.Reading {
+			if id != own && m.At.After(clearedAt[m.Key]) && m.Strikes > strikes[m.Key].Strikes {
+				strikes[m.Key] = m
+			}
+		}
+	}
+	return strikes
+}
+
+// listCrashes returns when the earlier processes of a node that have not stopped were last heard of, in order.
+func (b board) listCrashes(own string, now time.Time) (times []time.Time) {
+	for id, s := range b {
+		hasCrashed := id != own && s.Node == b[own].Node && !s.HasStopped
+		if hasCrashed && now.Sub(s.ChangedAt) < sheetLifetime {
+			times = append(times, s.ChangedAt)
+		}
+	}
+
+	slices.SortFunc(times, time.Time.Compare)
+	return times
+}

@@ -1,0 +1,214 @@
+package quarantine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize"
+)
+
+const (
+	// watchPeriod is how long after a death new targets are watched. It covers a restart by Kubernetes, after
+	// which they move back.
+	watchPeriod = 10 * time.Minute
+
+	// minCrashes is the number of recent crashes that make a loop. A single one has its own problem.
+	minCrashes = 3
+)
+
+// A Target is the work that is watched.
+type Target struct {
+	Key  uint64 `json:"key"`  // changes with its configuration, and is the same on all nodes
+	Name string `json:"name"` // its URL, without secrets
+}
+
+// A Quarantine is the state of one process. It is safe for concurrent use. If it is nil, nothing is watched.
+type Quarantine struct {
+	cfg        Config
+	id         string
+	trial      chan struct{} // of capacity 1; is full while a response with earlier strikes is read
+	copies     []*copier
+	hasStrikes chan struct{} // of capacity 1; signals that a peer has reported the first strike
+
+	mu        sync.Mutex
+	board     board
+	strikes   map[uint64]mark      // of board
+	crashedAt time.Time            // of the previous process of this node
+	skippedAt map[uint64]time.Time // of the latest mark for which this node has skipped a scrape
+}
+
+// IsActive reports whether a target needs Check. isNew means that this process has not just read a
+// response of it.
+func (q *Quarantine) IsActive(isNew bool) bool {
+	if q == nil {
+		return false
+	}
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.strikes) > 0 || (isNew && q.isWatchingLocked())
+}
+
+// isWatchingLocked reports whether a process has died recently. The caller must hold mu.
+func (q *Quarantine) isWatchingLocked() bool {
+	return time.Since(q.crashedAt) < watchPeriod || time.Since(q.cfg.LastDeath()) < watchPeriod
+}
+
+// Check returns an error if t is set aside. Otherwise it reports whether its response needs Watch.
+func (q *Quarantine) Check(t Target, isNew bool) (isWatched bool, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	m, err := q.checkLocked(t)
+	return m.Strikes > 0 || (isNew && q.isWatchingLocked()), err
+}
+
+// checkLocked returns the strikes of t, or an error if it is set aside. The caller must hold mu.
+func (q *Quarantine) checkLocked(t Target) (mark, error) {
+	m := q.strikes[t.Key]
+	if time.Now().After(m.retryAt()) {
+		return m, nil
+	}
+
+	q.skippedAt[t.Key] = m.At
+	return mark{}, fmt.Errorf("set aside until %s UTC: %s", m.retryAt().UTC().Format(time.TimeOnly), describe(m))
+}
+
+func describe(m mark) string {
+	return fmt.Sprintf("%d processes in a row have died while they read its response; "+
+		"correct the target or its configuration, or run divvy fleet release", m.Strikes)
+}
+
+// Watch records a strike for t, whose response has begun. The caller may then read it, and calls
+// survived when it has finished. An error means that the response must not be read.
+func (q *Quarantine) Watch(ctx context.Context, t Target) (survived func(), err error) {
+	for {
+		q.mu.Lock()
+		before, err := q.checkLocked(t)
+		q.mu.Unlock()
+		if err != nil {
+			return nil, err
+		}
+
+		end, err := q.begin(ctx, t, before)
+		if err != nil {
+			return nil, err
+		}
+
+		// The keepers may have known of a death before this node.
+		q.mu.Lock()
+		hasMore := q.strikes[t.Key].Strikes > before.Strikes
+		q.mu.Unlock()
+		if !hasMore {
+			return func() { end(before.Strikes > 0) }, nil
+		}
+		end(false)
+	}
+}
+
+// begin adds a strike to before, and waits until it is stored. end removes it, and clears the earlier ones too
+// if asked to.
+func (q *Quarantine) begin(ctx context.Context, t Target, before mark) (end func(clears bool), err error) {
+	if before.Strikes > 0 {
+		select {
+		case q.trial <- struct{}{}:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+
+	m := mark{Target: t, Strikes: before.Strikes + 1, At: stampAfter(before.At)}
+	version := q.edit(func(s *sheet) { s.Reading = append(slices.Clip(s.Reading), m) })
+	q.awaitCopies(version)
+
+	return func(clears bool) {
+		q.edit(func(s *sheet) {
+			s.Reading = slices.DeleteFunc(slices.Clone(s.Reading), func(other mark) bool { return other == m })
+			if clears {
+				s.clear(m)
+			}
+		})
+		if before.Strikes > 0 {
+			<-q.trial
+		}
+	}, nil
+}
+
+// stampAfter returns the current time, or a later one than t if that is from a clock that is ahead.
+func stampAfter(t time.Time) time.Time {
+	return slices.MaxFunc([]time.Time{time.Now().Round(0), t.Add(time.Millisecond)}, time.Time.Compare)
+}
+
+// clear ends the strikes of a target up to m.
+func (s *sheet) clear(m mark) {
+	isReplaced := func(other mark) bool { return other.Key == m.Key || time.Since(other.At) > markLifetime }
+	kept := slices.DeleteFunc(slices.Clone(s.Cleared), isReplaced)
+	s.Cleared = append(kept, mark{Target: Target{Key: m.Key}, At: stampAfter(m.At)})
+}
+
+// edit changes the sheet of this process, and returns its new version.
+func (q *Quarantine) edit(change func(*sheet)) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	s := q.board[q.id]
+	change(&s)
+	s.Version++
+	s.ChangedAt = time.Now().Round(0)
+	q.mergeLocked(board{q.id: s})
+
+	q.wakeCopiers()
+	return s.Version
+}
+
+// mergeLocked adds the sheets of other to the board. The caller must hold mu.
+func (q *Quarantine) mergeLocked(other board) {
+	q.board.merge(other, q.id, time.Now())
+	q.strikes = q.board.listStrikes(q.id)
+	maps.DeleteFunc(q.skippedAt, func(key uint64, at time.Time) bool { return !q.strikes[key].At.Equal(at) })
+}
+
+// Release clears the targets that are set aside and have text in their name, and returns these names.
+func (q *Quarantine) Release(text string) []string {
+	names := []string{}
+	version := q.edit(func(s *sheet) {
+		for _, m := range q.strikes {
+			if m.Strikes >= maxStrikes && strings.Contains(m.Name, text) {
+				s.clear(m)
+				names = append(names, m.Name)
+			}
+		}
+	})
+	q.awaitCopies(version)
+
+	slices.Sort(names)
+	return names
+}
+
+// Conditions returns the targets that this node has set aside, and a loop of its own crashes.
+func (q *Quarantine) Conditions() (list []condition.Condition) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	now := time.Now()
+	for _, key := range slices.Sorted(maps.Keys(q.skippedAt)) {
+		if m := q.strikes[key]; now.Before(m.retryAt()) {
+			detail := fmt.Sprintf("the target %s is set aside: %s", m.Name, describe(m))
+			list = append(list, condition.Condition{Code: condition.TargetSetAside, Endpoint: m.Name, Since: m.At, Detail: detail})
+		}
+	}
+
+	crashes := q.board.listCrashes(q.id, now)
+	if n := len(crashes); n >= minCrashes && now.Sub(crashes[n-1]) < watchPeriod {
+		detail := fmt.Sprintf("it has crashed or was killed %s: see the log of the previous process, and its memory limit",
+			humanize.CountOf(n, "time"))
+		list = append(list, condition.Condition{Code: condition.CrashLoop, Since: crashes[0], Detail: detail})
+	}
+	return list
+}

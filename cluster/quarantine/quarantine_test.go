@@ -1,0 +1,258 @@
+package quarantine
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/testkit/testenv"
+)
+
+func TestDeadlyTargetEndsAtMostThreeProcesses(t *testing.T) {
+	f := func(nodes, deadly int, wipes bool) {
+		for seed := range uint64(testenv.Pick(2, 30)) {
+			t.Run(fmt.Sprintf("%d nodes, %d deadly, wipes %t, seed %d", nodes, deadly, wipes, seed), func(t *testing.T) {
+				inWorld(t, seed, nodes, func(w *world) {
+					w.wipes = wipes
+					began := time.Now()
+					for range deadly {
+						w.addTarget(true)
+					}
+					time.Sleep(minBackoff)
+
+					share := w.measureShare(began.Add(time.Minute), 3*time.Minute)
+					if w.countDeaths() > 3*deadly || share < 0.99 || w.findMostSkips() > 0 {
+						t.Errorf("%d deaths, %.1f%% of the scrapes, %d skips", w.countDeaths(), 100*share, w.findMostSkips())
+					}
+					if text := w.describeConditions(); !strings.Contains(text, "target-set-aside target-60") {
+						t.Errorf("the conditions are:\n%s", text)
+					}
+				})
+			})
+		}
+	}
+	f(1, 1, false)
+	f(3, 1, false)
+	f(3, 2, false)
+	f(10, 1, true)
+	f(10, 2, true)
+}
+
+// A survivor is needed to remember: all three would be dead at once with the delays of a supervisor.
+func TestNodesWithoutDisksRememberThroughTheirPeers(t *testing.T) {
+	inWorld(t, 1, 3, func(w *world) {
+		w.wipes = true
+		w.addTarget(true)
+		time.Sleep(minBackoff)
+		if w.countDeaths() != 3 {
+			t.Errorf("%d deaths", w.countDeaths())
+		}
+	})
+}
+
+func TestTargetIsRetriedWithGrowingBackoffUntilItIsHarmless(t *testing.T) {
+	inWorld(t, 1, 3, func(w *world) {
+		w.restarts = func(int) time.Duration { return time.Second }
+		deadly := w.addTarget(true)
+		time.Sleep(time.Minute)
+
+		for i, backoff := range []time.Duration{minBackoff, 2 * minBackoff, 4 * minBackoff} {
+			time.Sleep(backoff)
+			if w.countDeaths() != 4+i {
+				t.Errorf("%d deaths after retry %d", w.countDeaths(), i+1)
+			}
+		}
+
+		w.locked(func() { deadly.isDeadly = false })
+		time.Sleep(8*minBackoff + time.Minute)
+		w.locked(func() {
+			if len(deadly.scraped) == 0 {
+				t.Error("the corrected target is not scraped")
+			}
+		})
+		if text := w.describeConditions(); text != "" {
+			t.Errorf("the conditions are:\n%s", text)
+		}
+	})
+}
+
+func TestAnyNodeReleasesATarget(t *testing.T) {
+	inWorld(t, 1, 10, func(w *world) {
+		deadly := w.addTarget(true)
+		time.Sleep(time.Minute)
+		w.locked(func() { deadly.isDeadly = false })
+
+		last := w.findProcess("node-9")
+		if other, got := last.Release("target-1"), last.Release("-60"); len(other) > 0 || !slices.Equal(got, []string{"target-60"}) {
+			t.Errorf("released %q and %q", other, got)
+		}
+
+		time.Sleep(refreshInterval + interval + time.Second)
+		w.locked(func() {
+			if len(deadly.scraped) == 0 {
+				t.Error("the target is not scraped")
+			}
+		})
+	})
+}
+
+func TestCrashesForOtherReasonsSetNoTargetAside(t *testing.T) {
+	causes := map[string]func(w *world){
+		"kill -9 in a loop": func(w *world) {
+			time.Sleep(2*time.Second + w.drawDuration(20*time.Second))
+			w.kill(w.findProcess("node-0"))
+		},
+		"hosts fail": func(w *world) {
+			time.Sleep(w.drawDuration(time.Minute))
+			for _, name := range w.listLiving() {
+				if w.drawDuration(3) == 0 {
+					w.kill(w.findProcess(name))
+				}
+			}
+		},
+		"too little memory for all": func(w *world) {
+			time.Sleep(w.drawDuration(10 * time.Second))
+			if names := w.listLiving(); len(names) > 0 {
+				w.kill(w.findProcess(names[w.drawDuration(time.Duration(len(names)))]))
+			}
+		},
+	}
+
+	for name, crash := range causes {
+		for seed := range uint64(testenv.Pick(17, 200)) {
+			if testenv.IsShort(t) && seed >= 3 {
+				break
+			}
+
+			inWorld(t, seed, []int{1, 3, 10}[seed%3], func(w *world) {
+				w.wipes = seed%2 == 0
+				w.restarts = func(int) time.Duration { return 2 * time.Second }
+				for range 10 {
+					crash(w)
+				}
+
+				time.Sleep(time.Minute)
+				if skips := w.findMostSkips(); skips > 2 {
+					t.Errorf("%s, seed %d: a target has missed %d scrapes", name, seed, skips)
+				}
+			})
+		}
+	}
+}
+
+func TestRepeatedCrashesAreReportedForAWhile(t *testing.T) {
+	f := func(nodes int, wipes bool) {
+		inWorld(t, 1, nodes, func(w *world) {
+			w.wipes = wipes
+			w.restarts = func(int) time.Duration { return time.Second }
+			check := func(want string) {
+				t.Helper()
+				if got := w.describeConditions(); got != want {
+					t.Errorf("%d nodes, after %d deaths: got %q; want %q", nodes, w.countDeaths(), got, want)
+				}
+			}
+
+			for range minCrashes {
+				check("")
+				w.kill(w.findProcess("node-0"))
+				time.Sleep(20 * time.Second)
+			}
+			check("node-0: crash-loop \n")
+
+			time.Sleep(watchPeriod)
+			check("")
+		})
+	}
+	f(1, false)
+	f(3, true)
+}
+
+func TestNothingIsWatchedWithoutACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		for range 2 * minCrashes {
+			q := Open(Config{Node: "a", FS: disk, Path: "file"})
+			if q.IsActive(true) || len(q.Conditions()) > 0 {
+				t.Errorf("after a normal stop: active: %t, conditions %v", q.IsActive(true), q.Conditions())
+			}
+
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			q.Run(ctx)
+			cancel()
+		}
+	})
+}
+
+func TestSilentKeeperDelaysAScrapeOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := Open(Config{
+			FS:         vfs.NewMem(),
+			LastDeath:  time.Now,
+			WatchPeers: func() ([]string, <-chan struct{}) { return []string{"b"}, nil },
+			Ask: func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			},
+		})
+		go q.Run(t.Context())
+		t.Cleanup(func() { time.Sleep(time.Minute) })
+
+		began := time.Now()
+		if _, err := q.Watch(t.Context(), Target{Key: 1}); err != nil || time.Since(began) > announceTimeout {
+			t.Errorf("got %v after %s", err, time.Since(began))
+		}
+	})
+}
+
+// Version 0.7.0 has written this file.
+const storedFile = `{"process":"B","board":{"A":{"node":"a","version":2,"changed_at":"2000-01-01T00:00:00Z",` +
+	`"cleared":[{"key":2,"name":"","strikes":0,"at":"2000-01-01T00:00:01Z"}]},` +
+	`"B":{"node":"a","version":3,"changed_at":"2000-01-01T00:00:00Z","reading":[` +
+	`{"key":1,"name":"http://a","strikes":2,"at":"2000-01-01T00:00:00Z"},` +
+	`{"key":2,"name":"http://b","strikes":2,"at":"2000-01-01T00:00:00Z"}]}}}`
+
+func TestStoredStrikesApply(t *testing.T) {
+	f := func(content string, want ...uint64) {
+		synctest.Test(t, func(t *testing.T) {
+			disk := vfs.NewMem()
+			if err := atomicfile.Write(disk, "file", []byte(content)); err != nil {
+				t.Fatal(err)
+			}
+
+			q := Open(Config{Node: "a", FS: disk, Path: "file"})
+			for key := range uint64(3) {
+				if _, err := q.Check(Target{Key: key}, true); (err != nil) != slices.Contains(want, key) {
+					t.Errorf("key %d in %s: %v", key, content, err)
+				}
+			}
+		})
+	}
+	f(storedFile, 1)
+	f(storedFile[:100])
+	f("null")
+}
+
+func FuzzAnswer(f *testing.F) {
+	var saved savedState
+	if err := json.Unmarshal([]byte(storedFile), &saved); err != nil {
+		f.Fatal(err)
+	}
+	f.Add(encode(saved.Board))
+	f.Add([]byte(`{"A":{"reading":[{"key":1,"strikes":9223372036854775807,"at":"9999-12-31T23:59:59Z"}]}}`))
+
+	f.Fuzz(func(t *testing.T, request []byte) {
+		q := Open(Config{FS: vfs.NewMem()})
+		if response, err := q.Answer(t.Context(), "", request); err == nil && !json.Valid(response) {
+			t.Errorf("the response is %q", response)
+		}
+		_, _ = q.Check(Target{Key: 1}, true)
+		q.Conditions()
+	})
+}

@@ -1,0 +1,87 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/testkit/testbed"
+)
+
+// A target kills each node that reads its response. It ends three processes, and the cluster is then
+// exact again. After a correction, an operator releases it.
+func TestDeadlyTargetIsSetAsideAndThenCostsNoSlot(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	names := []string{"a", "b", "c"}
+
+	var isDeadly atomic.Bool
+	var harmless atomic.Int32
+	readers := make(chan string, 10)
+	addr := c.host + ":29101"
+	defer c.serve(addr, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !isDeadly.Load() {
+			harmless.Add(1)
+			fmt.Fprintln(w, "# empty")
+			return
+		}
+
+		fmt.Fprintln(w, "# the first half")
+		_ = http.NewResponseController(w).Flush() // the node is still waiting
+		c.wait(500 * time.Millisecond)
+		readers <- r.Header.Get(testbed.NodeHeader)
+		<-r.Context().Done()
+	})).Close()
+
+	for _, name := range names {
+		config, _ := os.ReadFile(c.node(name).path("config.alloy")) // node has just written it
+		c.node(name).configure(string(config) + fmt.Sprintf(`
+prometheus.scrape "deadly" {
+  targets         = [{"__address__" = %q}]
+  forward_to      = []
+  scrape_interval = "3s"
+  scrape_timeout  = "3s"
+  http_headers    = {%q = [sys.env("NODE")]}
+  clustering {
+    enabled = true
+  }
+}
+`, addr, testbed.NodeHeader))
+	}
+	c.node("a").start()
+	c.start(names...)
+
+	isDeadly.Store(true)
+	for range 3 {
+		select {
+		case name := <-readers:
+			c.node(name).kill()
+			c.node(name).launch()
+		case <-time.After(membershipTimeout):
+			t.Fatal("the target is set aside too early")
+		}
+	}
+
+	c.waitUntil(membershipTimeout, "the nodes are back, and the status names the target", func() bool {
+		status, _ := c.node("a").runFleet("status")
+		return c.hasConverged(names...) && strings.Contains(status, "http://"+addr+"/metrics is set aside")
+	})
+	from := time.Now()
+	c.wait(2*slotInterval + slotLate)
+
+	stats := c.collectSlotStats(from, time.Now(), anyScrape)
+	c.checkNoSlots("missed", stats.missed)
+	if len(readers) > 0 || stats.slots < clusterTargets {
+		t.Errorf("%d further nodes have read the response; %v", len(readers), stats)
+	}
+	c.node("b").checkFleetOutput(0, "targets --health down", "set aside")
+
+	isDeadly.Store(false)
+	harmless.Store(0)
+	c.node("c").checkFleetOutput(0, "release "+addr, "Released")
+	c.waitUntil(membershipTimeout, "the target is scraped again", func() bool { return harmless.Load() > 0 })
+}
