@@ -9,9 +9,9 @@ tests:
       {__address__="10.0.0.4:81", @service_annotation_prometheus_io_scrape="true", @pod_container_port_number="81"}
       {__address__="10.0.0.5:80", @endpointslice_port="80"}
     output: |
-      {__address__="10.0.0.1:90", __enforce_namespace__="true", example_org_team="a"}
-      {__address__="[fd00::2]:80", __enforce_namespace__="true", pod="web-0"}
-      {__address__="[fd00::3]:90", __enforce_namespace__="true", service="web"}
+      {__address__="10.0.0.1:90", example_org_team="a"}
+      {__address__="[fd00::2]:80", pod="web-0"}
+      {__address__="[fd00::3]:90", service="web"}
 
   - name: the targets of other parts are dropped
     component: discovery.relabel.annotated_services
@@ -23,8 +23,8 @@ tests:
       {__address__="10.0.0.5:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @namespace="shop", @pod_label_component="etcd"}
       {__address__="10.0.0.6:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @service_label_app_kubernetes_io_name="node-exporter"}
     output: |
-      {__address__="10.0.0.5:80", __enforce_namespace__="true", namespace="shop"}
-      {__address__="10.0.0.6:80", __enforce_namespace__="true"}
+      {__address__="10.0.0.5:80", namespace="shop"}
+      {__address__="10.0.0.6:80"}
 
   - name: minimal keeps the metrics of standard queries, of the mixin and of addToMinimal
     component: prometheus.relabel.minimal
