@@ -25,6 +25,7 @@ type Response struct {
 	Start     time.Time // of its request
 	Latency   time.Duration
 	IsFailure bool
+	IsDenied  bool // the receiver denies the only tenant of the queue, so a retry will not help
 }
 
 // toQuick returns Message.Quick.
@@ -38,8 +39,8 @@ func (r Response) toQuick() time.Time {
 // planYield returns Plan.Yield.
 func (t *Tracker) planYield(l Local, now time.Time) (helpers []string) {
 	isStuck := now.Sub(t.advanced) >= yieldAfter
-	isSlow := l.Latest.Latency >= slowLatency && now.Sub(l.Head) >= yieldAfter-slowLatency
-	if l.Head.IsZero() || l.HeldBack || l.IsOverloaded || !(isStuck || isSlow) {
+	isBehind := (l.Latest.Latency >= slowLatency || l.Latest.IsDenied) && now.Sub(l.Head) >= yieldAfter-slowLatency
+	if l.Head.IsZero() || l.HeldBack || l.IsOverloaded || !(isStuck || isBehind) {
 		return nil
 	}
 

@@ -40,17 +40,21 @@ func (qs *queueSet) runRelay(ctx context.Context) {
 	}
 }
 
-// yieldBacklogs hands the queues that hold back peers to one of these, for a while.
-func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
-	var queues []*queueRunner
-	var helpers []string
+// addYielding adds the queues that hold back peers to queues, and returns the peers to hand them to.
+func (qs *queueSet) addYielding(queues []*queueRunner, helpers []string) ([]*queueRunner, []string) {
 	for _, r := range qs.listRunnersOf(mainRole, tenantRole) {
-		if peers := r.coordinator.listHelpers(); len(peers) > 0 {
+		if peers := r.coordinator.listHelpers(); len(peers) > 0 && !slices.Contains(queues, r) {
 			r.progress.latest.Store(&order.Response{Start: time.Now(), IsFailure: true}) // a hanging request has none
 			helpers = peers
 			queues = append(queues, r.coordinator.listQueues()...)
 		}
 	}
+	return queues, helpers
+}
+
+// yieldBacklogs hands the queues that hold back peers to one of these, for a while.
+func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
+	queues, helpers := qs.addYielding(nil, nil)
 	if len(queues) == 0 {
 		return nil
 	}
@@ -66,6 +70,9 @@ func (qs *queueSet) yieldBacklogs(ctx context.Context) error {
 			return err
 		}
 		backoff.Sleep(ctx, relayInterval)
+
+		// The tenants of a node that is denied fail one after the other.
+		queues, helpers = qs.addYielding(queues, helpers)
 	}
 
 	qs.log.Warn("requests fail or are slow; handed "+qs.cfg.Items+" to a peer that waits for them", "node", h.successor)

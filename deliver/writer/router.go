@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/order"
 	"github.com/divvy-collector/divvy/deliver/queue"
 )
 
@@ -157,6 +158,9 @@ func (r *queueRunner) adoptRecords(ctx context.Context, recs []queue.Record, try
 	if failure != nil {
 		r.InheritFailure(len(recs), *failure)
 		r.progress.recordActivity(*failure)
+	}
+	if failure != nil && failure.Outcome == deliver.Barred {
+		r.progress.latest.Store(&order.Response{Start: time.Now(), IsFailure: true, IsDenied: true})
 	}
 	if try.Resent || try.Before > 0 {
 		r.InheritFailure(len(recs), deliver.Answer{})

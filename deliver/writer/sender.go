@@ -154,7 +154,12 @@ func (s queueSender) recordResponse(a deliver.Answer, start time.Time, isOfEndpo
 	failed := s.queue.progress.recordResult(a)
 	if !failed || isOfEndpoint || !s.isShared() {
 		s.queue.progress.recordActivity(a)
-		s.queue.progress.latest.Store(&order.Response{Start: start, Latency: time.Since(start), IsFailure: failed})
+		s.queue.progress.latest.Store(&order.Response{
+			Start:     start,
+			Latency:   time.Since(start),
+			IsFailure: failed,
+			IsDenied:  a.Outcome == deliver.Barred && s.queue.tenantHash != "",
+		})
 	}
 
 	switch {

@@ -309,24 +309,25 @@ func TestTenantsOfANodeWithoutARouteAreSentThroughAPeer(t *testing.T) {
 	})
 }
 
-// A gateway denies one node. The peer has a tenant of that node, another one, or none.
+// A gateway denies one node. The peer has a tenant of that node, another one, or none. Once a third
+// node joins, the peer has to wait for the older samples of its tenant.
 func TestTenantsOfADeniedNodeAreSentThroughAPeer(t *testing.T) {
-	f := func(status int, sinceJoin time.Duration, peerTenant string) {
-		t.Run(fmt.Sprint(status, "/", sinceJoin, "/", peerTenant), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { checkDeniedNode(t, status, sinceJoin, peerTenant) })
+	f := func(status int, joinSecond int, peerTenant string) {
+		t.Run(fmt.Sprint(status, "/", joinSecond, "/", peerTenant), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { checkDeniedNode(t, status, joinSecond, peerTenant) })
 		})
 	}
 
 	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusServiceUnavailable} {
-		for _, sinceJoin := range []time.Duration{0, time.Minute} {
-			f(status, sinceJoin, "x")
-			f(status, sinceJoin, "zzz")
-			f(status, sinceJoin, "")
+		for _, joinSecond := range []int{-1, 4, 8} {
+			f(status, joinSecond, "x")
+			f(status, joinSecond, "zzz")
+			f(status, joinSecond, "")
 		}
 	}
 }
 
-func checkDeniedNode(t *testing.T, status int, sinceJoin time.Duration, peerTenant string) {
+func checkDeniedNode(t *testing.T, status int, joinSecond int, peerTenant string) {
 	c := newTenantCluster(t)
 	defer c.rcv.close()
 	b := c.start("b", vfs.NewMem())
@@ -338,9 +339,8 @@ func checkDeniedNode(t *testing.T, status int, sinceJoin time.Duration, peerTena
 	c.dial = gateway.dial
 	a := c.start("a", vfs.NewMem())
 	defer c.stop(a)
-	advance(sinceJoin)
+	advance(time.Minute)
 
-	// The peer has a series of its own, which would otherwise conflict with that of the denied node.
 	healthy := b.Resolve(withTenant(peerTenant, seriesLabels(1)), nil)
 	countSamples := func(tenant string, series int) int {
 		return len(timesBySeries(c.store.list(tenant))[seriesLabels(series).String()])
@@ -348,7 +348,16 @@ func checkDeniedNode(t *testing.T, status int, sinceJoin time.Duration, peerTena
 
 	const seconds, maxAge, maxRelayedAge = 60, 10, 25
 	for second := range seconds {
-		a.appendRound(second, 1, "x", "yy")
+		if second == joinSecond {
+			c.dial = c.rcv.dial
+			defer c.stop(c.start("c", vfs.NewMem()))
+		}
+
+		// The tenants fail at different times.
+		a.appendRound(second, 1, "yy")
+		if second >= 2 {
+			a.appendRound(second, 1, "x")
+		}
 		if err := b.Append(&telemetry.Batch{Epoch: b.Epoch(), Samples: []telemetry.Sample{{Handle: healthy, T: int64(second)}}}); err != nil {
 			t.Fatal(err)
 		}
@@ -357,7 +366,7 @@ func checkDeniedNode(t *testing.T, status int, sinceJoin time.Duration, peerTena
 		if age := second + 1 - countSamples(peerTenant, 1); age > maxAge {
 			t.Fatalf("after %d s the samples of the healthy node are %d s old", second+1, age)
 		}
-		if age := second + 1 - min(countSamples("x", 0), countSamples("yy", 0)); age > maxRelayedAge {
+		if age := second + 1 - min(2+countSamples("x", 0), countSamples("yy", 0)); age > maxRelayedAge {
 			t.Fatalf("after %d s the samples of the denied node are %d s old", second+1, age)
 		}
 	}
