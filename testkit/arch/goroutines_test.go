@@ -8,7 +8,7 @@ import (
 
 // outsideComponents lists the packages whose goroutines belong to the process, or to tools.
 var outsideComponents = []string{
-	"base/supervise", "base/vfs", "cluster/lookup/", "cluster/member/", "cluster/standaside",
+	"base/supervise", "base/vfs", "cluster/lookup/", "cluster/member/", "cluster/quarantine", "cluster/standaside",
 	"fleet/", "pipeline", "pipeline/remotecfg", "web/", "editors/lsp", "cmd/",
 	"bench/", "deploy/", "e2e/", "testkit/ci/", "testkit/kubefake/", "testkit/testbed/",
 }
