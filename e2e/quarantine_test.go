@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"strings"
+	"regexp"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,15 +13,24 @@ import (
 	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
-// A target kills each node that reads its response. It ends three processes, and the cluster is then
-// exact again. After a correction, an operator releases it.
 func TestDeadlyTargetIsSetAsideAndThenCostsNoSlot(t *testing.T) {
+	checkQuarantine(t, "prometheus.scrape")
+}
+
+func TestDeadlyProfileIsSetAsideAndThenCostsNoSlot(t *testing.T) {
+	checkQuarantine(t, "pyroscope.scrape")
+}
+
+// checkQuarantine lets a target kill each node that reads its response. It ends three processes, which return
+// without their disks, and no slot is missed from then on. After a correction, an operator releases it.
+func checkQuarantine(t *testing.T, component string) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	names := []string{"a", "b", "c"}
 
 	var isDeadly atomic.Bool
 	var harmless atomic.Int32
+	var readAt sync.Map // by node
 	readers := make(chan string, 10)
 	addr := c.host + ":29101"
 	defer c.serve(addr, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -32,15 +42,23 @@ func TestDeadlyTargetIsSetAsideAndThenCostsNoSlot(t *testing.T) {
 
 		fmt.Fprintln(w, "# the first half")
 		_ = http.NewResponseController(w).Flush() // the node is still waiting
-		c.wait(500 * time.Millisecond)
-		readers <- r.Header.Get(testbed.NodeHeader)
-		<-r.Context().Done()
+		select {
+		case <-time.After(500 * time.Millisecond):
+			// The profiles of one slot end only one process. The next one serves after the lead time.
+			name := r.Header.Get(testbed.NodeHeader)
+			previous, hasRead := readAt.Swap(name, time.Now())
+			if !hasRead || time.Since(previous.(time.Time)) > leadTime/2 {
+				readers <- name
+			}
+			<-r.Context().Done()
+		case <-r.Context().Done():
+		}
 	})).Close()
 
 	for _, name := range names {
 		config, _ := os.ReadFile(c.node(name).path("config.alloy")) // node has just written it
 		c.node(name).configure(string(config) + fmt.Sprintf(`
-prometheus.scrape "deadly" {
+%s "deadly" {
   targets         = [{"__address__" = %q}]
   forward_to      = []
   scrape_interval = "3s"
@@ -50,7 +68,7 @@ prometheus.scrape "deadly" {
     enabled = true
   }
 }
-`, addr, testbed.NodeHeader))
+`, component, addr, testbed.NodeHeader))
 	}
 	c.node("a").start()
 	c.start(names...)
@@ -60,6 +78,7 @@ prometheus.scrape "deadly" {
 		select {
 		case name := <-readers:
 			c.node(name).kill()
+			check(t, os.RemoveAll(c.node(name).storage))
 			c.node(name).launch()
 		case <-time.After(membershipTimeout):
 			t.Fatal("the target is set aside too early")
@@ -68,7 +87,7 @@ prometheus.scrape "deadly" {
 
 	c.waitUntil(membershipTimeout, "the nodes are back, and the status names the target", func() bool {
 		status, _ := c.node("a").runFleet("status")
-		return c.hasConverged(names...) && strings.Contains(status, "http://"+addr+"/metrics is set aside")
+		return c.hasConverged(names...) && regexp.MustCompile(addr+`\S+ is set aside`).MatchString(status)
 	})
 	from := time.Now()
 	c.wait(2*slotInterval + slotLate)

@@ -1,9 +1,11 @@
 package quarantine
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -38,7 +40,8 @@ const (
 type Config struct {
 	Node string
 	FS   vfs.FS
-	Path string // of the file; empty: there is none
+	Path string       // of the file; empty: there is none
+	Log  *slog.Logger // nil discards
 
 	LastDeath func() time.Time // of any member, as far as this node knows
 
@@ -65,18 +68,19 @@ type copier struct {
 // Open returns the state of a new process, with the board that the previous one has left. A missing or
 // damaged file counts as empty.
 func Open(cfg Config) *Quarantine {
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	if cfg.Ask == nil {
 		cfg.LastDeath = func() time.Time { return time.Time{} }
 		cfg.WatchPeers = func() ([]string, <-chan struct{}) { return nil, nil }
 	}
 
 	q := &Quarantine{
-		cfg:        cfg,
-		id:         rand.Text(),
-		trial:      make(chan struct{}, 1),
-		hasStrikes: make(chan struct{}, 1),
-		board:      board{},
-		skippedAt:  map[uint64]time.Time{},
+		cfg:         cfg,
+		id:          rand.Text(),
+		trial:       make(chan struct{}, 1),
+		hasStrikes:  make(chan struct{}, 1),
+		board:       board{},
+		reportUntil: map[uint64]time.Time{},
 	}
 	for _, store := range []func(context.Context, board){q.writeFile, q.exchangeBoards} {
 		q.copies = append(q.copies, &copier{store: store, wake: make(chan struct{}, 1), stored: cell.New(0)})

@@ -2,6 +2,7 @@ package quarantine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
-	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 const (
@@ -26,6 +26,8 @@ const (
 type Target struct {
 	Key  uint64 `json:"key"`  // changes with its configuration, and is the same on all nodes
 	Name string `json:"name"` // its URL, without secrets
+
+	Interval time.Duration `json:"-"` // between its scrapes
 }
 
 // A Quarantine is the state of one process. It is safe for concurrent use. If it is nil, nothing is watched.
@@ -36,11 +38,11 @@ type Quarantine struct {
 	copies     []*copier
 	hasStrikes chan struct{} // of capacity 1; signals that a peer has reported the first strike
 
-	mu        sync.Mutex
-	board     board
-	strikes   map[uint64]mark      // of board
-	crashedAt time.Time            // of the previous process of this node
-	skippedAt map[uint64]time.Time // of the latest mark for which this node has skipped a scrape
+	mu          sync.Mutex
+	board       board
+	strikes     map[uint64]mark      // of board
+	crashedAt   time.Time            // of the previous process of this node
+	reportUntil map[uint64]time.Time // for the targets that this node has skipped, unless it skips them again
 }
 
 // IsActive reports whether a target needs Check. isNew means that this process has not just read a
@@ -60,38 +62,57 @@ func (q *Quarantine) isWatchingLocked() bool {
 	return time.Since(q.crashedAt) < watchPeriod || time.Since(q.cfg.LastDeath()) < watchPeriod
 }
 
-// Check returns an error if t is set aside. Otherwise it reports whether its response needs Watch.
+// errSetAside is the reason why a target with maxStrikes is not scraped.
+var errSetAside = errors.New("its response has ended several processes; " +
+	"correct the target or its configuration, or run divvy fleet release")
+
+var errLastNode = errors.New("not scraped until a peer is back: " +
+	"another node has died while it read this response, and this is the last one")
+
+// Check returns an error if t must not be scraped. Otherwise it reports whether its response needs Watch.
 func (q *Quarantine) Check(t Target, isNew bool) (isWatched bool, err error) {
+	m, err := q.findStrikes(t)
+	if err != nil {
+		return false, err
+	}
+
+	// If the last node died too, nobody would scrape, and without disks nobody would remember. The wait
+	// has a limit, because the peers may never return.
+	if m.Strikes > 0 && time.Since(q.cfg.LastDeath()) < minBackoff {
+		if peers, _ := q.cfg.WatchPeers(); len(peers) == 0 {
+			return false, errLastNode
+		}
+	}
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return m.Strikes > 0 || (isNew && q.isWatchingLocked()), nil
+}
+
+// findStrikes returns the strikes of t, or an error if it is set aside.
+func (q *Quarantine) findStrikes(t Target) (mark, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	m, err := q.checkLocked(t)
-	return m.Strikes > 0 || (isNew && q.isWatchingLocked()), err
-}
-
-// checkLocked returns the strikes of t, or an error if it is set aside. The caller must hold mu.
-func (q *Quarantine) checkLocked(t Target) (mark, error) {
 	m := q.strikes[t.Key]
 	if time.Now().After(m.retryAt()) {
 		return m, nil
 	}
 
-	q.skippedAt[t.Key] = m.At
-	return mark{}, fmt.Errorf("set aside until %s UTC: %s", m.retryAt().UTC().Format(time.TimeOnly), describe(m))
-}
+	if _, isKnown := q.reportUntil[t.Key]; !isKnown {
+		q.cfg.Log.Warn("a target is set aside", "target", t.Name, "until", m.retryAt(), "reason", errSetAside)
+	}
 
-func describe(m mark) string {
-	return fmt.Sprintf("%d processes in a row have died while they read its response; "+
-		"correct the target or its configuration, or run divvy fleet release", m.Strikes)
+	// The report ends if the target is changed, removed, or moves to another node.
+	q.reportUntil[t.Key] = time.Now().Add(2 * t.Interval)
+	return mark{}, fmt.Errorf("set aside until %s UTC: %w", m.retryAt().UTC().Format(time.TimeOnly), errSetAside)
 }
 
 // Watch records a strike for t, whose response has begun. The caller may then read it, and calls
 // survived when it has finished. An error means that the response must not be read.
 func (q *Quarantine) Watch(ctx context.Context, t Target) (survived func(), err error) {
 	for {
-		q.mu.Lock()
-		before, err := q.checkLocked(t)
-		q.mu.Unlock()
+		before, err := q.findStrikes(t)
 		if err != nil {
 			return nil, err
 		}
@@ -171,7 +192,7 @@ func (q *Quarantine) edit(change func(*sheet)) int {
 func (q *Quarantine) mergeLocked(other board) {
 	q.board.merge(other, q.id, time.Now())
 	q.strikes = q.board.listStrikes(q.id)
-	maps.DeleteFunc(q.skippedAt, func(key uint64, at time.Time) bool { return !q.strikes[key].At.Equal(at) })
+	maps.DeleteFunc(q.reportUntil, func(_ uint64, until time.Time) bool { return time.Now().After(until) })
 }
 
 // Release clears the targets that are set aside and have text in their name, and returns these names.
@@ -188,7 +209,7 @@ func (q *Quarantine) Release(text string) []string {
 	q.awaitCopies(version)
 
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // Conditions returns the targets that this node has set aside, and a loop of its own crashes.
@@ -197,17 +218,16 @@ func (q *Quarantine) Conditions() (list []condition.Condition) {
 	defer q.mu.Unlock()
 
 	now := time.Now()
-	for _, key := range slices.Sorted(maps.Keys(q.skippedAt)) {
-		if m := q.strikes[key]; now.Before(m.retryAt()) {
-			detail := fmt.Sprintf("the target %s is set aside: %s", m.Name, describe(m))
+	for _, key := range slices.Sorted(maps.Keys(q.reportUntil)) {
+		if m := q.strikes[key]; now.Before(m.retryAt()) && now.Before(q.reportUntil[key]) {
+			detail := fmt.Sprintf("the target %s is set aside: %s", m.Name, errSetAside)
 			list = append(list, condition.Condition{Code: condition.TargetSetAside, Endpoint: m.Name, Since: m.At, Detail: detail})
 		}
 	}
 
 	crashes := q.board.listCrashes(q.id, now)
 	if n := len(crashes); n >= minCrashes && now.Sub(crashes[n-1]) < watchPeriod {
-		detail := fmt.Sprintf("it has crashed or was killed %s: see the log of the previous process, and its memory limit",
-			humanize.CountOf(n, "time"))
+		const detail = "the process keeps crashing or being killed: see the log of the previous one, and its memory limit"
 		list = append(list, condition.Condition{Code: condition.CrashLoop, Since: crashes[0], Detail: detail})
 	}
 	return list

@@ -45,14 +45,35 @@ func TestDeadlyTargetEndsAtMostThreeProcesses(t *testing.T) {
 	f(10, 2, true)
 }
 
-// A survivor is needed to remember: all three would be dead at once with the delays of a supervisor.
-func TestNodesWithoutDisksRememberThroughTheirPeers(t *testing.T) {
-	inWorld(t, 1, 3, func(w *world) {
-		w.wipes = true
-		w.addTarget(true)
-		time.Sleep(minBackoff)
-		if w.countDeaths() != 3 {
-			t.Errorf("%d deaths", w.countDeaths())
+// The target could end all three nodes before the first one is back.
+func TestLastNodeWaitsForAPeerToRemember(t *testing.T) {
+	for _, wipes := range []bool{false, true} {
+		inWorld(t, 1, 3, func(w *world) {
+			w.wipes = wipes
+			w.restarts = func(int) time.Duration { return 40 * time.Second }
+			began := time.Now()
+			w.addTarget(true)
+			time.Sleep(minBackoff)
+
+			if share := w.measureShare(began, 3*time.Minute); w.countDeaths() != 3 || share < 0.99 {
+				t.Errorf("wipes: %t: %d deaths, %.1f%% of the scrapes", wipes, w.countDeaths(), 100*share)
+			}
+		})
+	}
+}
+
+func TestReportEndsWhenTheTargetIsChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := Open(Config{FS: vfs.NewMem()})
+		target := Target{Key: 1, Interval: interval}
+		q.mergeLocked(board{"dead": {Node: "b", ChangedAt: time.Now(), Reading: []mark{{target, maxStrikes, time.Now()}}}})
+
+		if _, err := q.Check(target, false); err == nil || len(q.Conditions()) != 1 {
+			t.Errorf("got %v and %v", err, q.Conditions())
+		}
+		time.Sleep(2 * interval)
+		if len(q.Conditions()) > 0 {
+			t.Errorf("got %v", q.Conditions())
 		}
 	})
 }

@@ -199,7 +199,7 @@ func (w *world) findOwner(t *target) (owner *process) {
 func (w *world) addTarget(isDeadly bool) *target {
 	t := &target{isDeadly: isDeadly, readTime: 5 * time.Millisecond}
 	w.locked(func() {
-		t.Target = Target{Key: w.random.Uint64(), Name: fmt.Sprint("target-", len(w.targets))}
+		t.Target = Target{Key: w.random.Uint64(), Name: fmt.Sprint("target-", len(w.targets)), Interval: interval}
 		if isDeadly || len(w.targets)%10 == 0 {
 			t.readTime = 300 * time.Millisecond
 		}

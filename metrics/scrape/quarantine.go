@@ -40,7 +40,7 @@ func (j *job) describeForQuarantine() quarantine.Target {
 
 	settings := fmt.Sprintln(node, j.id.key, j.id.url, j.id.Interval, j.id.Timeout, rules,
 		cfg.Protocols, cfg.Compression, cfg.NativeHistograms, cfg.ClassicHistograms, cfg.ConvertToNHCB)
-	return quarantine.Target{Key: uint64(owner.StringKey(settings)), Name: j.id.Shown}
+	return quarantine.Target{Key: uint64(owner.StringKey(settings)), Name: j.id.Shown, Interval: j.id.Interval}
 }
 
 // watchResponse records that j is about to read its response, if it is watched. A target that has sent

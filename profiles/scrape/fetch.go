@@ -17,12 +17,13 @@ import (
 )
 
 // fetchProfile requests a profile and returns the response body, which the caller must return to
-// s.bodies. ctx also covers reading the body, so a slow response cannot outlast it.
-func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL string) (*responseBody, error) {
+// j.set.bodies. ctx also covers reading the body, so a slow response cannot outlast it.
+func (j *job) fetchProfile(ctx context.Context, address string) (*responseBody, error) {
+	s := j.set
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 	if err != nil {
 		// The parser's own error quotes parts of the URL, passwords among them.
-		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", redactedURL)
+		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", j.req.redactedURL)
 	}
 	req.Header = http.Header{"Accept-Encoding": {"identity"}, "User-Agent": {userAgent}}
 	req.Host = cmp.Or(s.cfg.Host, req.Host)
@@ -37,6 +38,10 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
 		return nil, newStatusError(resp)
+	}
+
+	if err := j.watchResponse(ctx); err != nil {
+		return nil, err
 	}
 
 	b := s.bodies.get(s.cfg.Memory)

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/cluster/handover"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry/duplicates"
 )
@@ -55,6 +56,9 @@ type job struct {
 	term          handover.Term // of the source, when the job began
 	baselineReady chan struct{} // closed when the baseline arrives; nil: none is expected
 	isFetched     bool          // the next profile of the source may start; guarded by the pool's mu
+
+	watched  *quarantine.Target // nil: the response is not watched
+	survived func()             // ends the watch; nil: it has not begun
 }
 
 // timeout returns the timeout of the request.
@@ -99,10 +103,10 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	start := time.Now()
 	defer func() { r.duration = time.Since(start) }()
 
-	watched, err := j.checkQuarantine()
-	if err != nil {
+	if err := j.checkQuarantine(); err != nil {
 		return jobResult{err: err}
 	}
+	defer j.endWatch()
 
 	ctx, cancel := context.WithTimeout(p.requestCtx, j.timeout())
 	defer cancel()
@@ -110,7 +114,7 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	if j.seconds != j.req.seconds {
 		url = j.req.urlWithSeconds(j.seconds)
 	}
-	b, err := j.set.fetchProfile(ctx, url, j.req.redactedURL)
+	b, err := j.fetchProfile(ctx, url)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("not done within %s, which is scrape_timeout plus the duration of the profile: %w",
 			j.timeout(), err)
@@ -122,14 +126,6 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 
 	p.markFetched(j)
 	p.awaitBaseline(j)
-
-	if watched != nil {
-		survived, err := j.set.cfg.Quarantine.Watch(p.requestCtx, *watched)
-		if err != nil {
-			return jobResult{err: err, missed: p.requestCtx.Err() != nil}
-		}
-		defer survived()
-	}
 
 	w := <-p.workspaces
 	defer func() {

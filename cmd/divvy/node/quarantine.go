@@ -10,7 +10,7 @@ import (
 
 // openQuarantine returns the quarantine of this process, connected to its peers and its storage.
 func (c *Collector) openQuarantine() *quarantine.Quarantine {
-	cfg := quarantine.Config{Node: c.cfg.Cluster.Node.Name, FS: vfs.OS()}
+	cfg := quarantine.Config{Node: c.cfg.Cluster.Node.Name, FS: vfs.OS(), Log: c.log}
 	if c.lock.file != nil {
 		cfg.Path = filepath.Join(c.cfg.StoragePath, "quarantine.json")
 	}
