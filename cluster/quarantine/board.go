@@ -70,6 +70,14 @@ func (b board) merge(other board, own string, now time.Time) {
 	maps.DeleteFunc(b, func(id string, s sheet) bool { return id != own && !s.isNeeded(now) })
 }
 
+// selectMarked returns the sheets that have marks, and the others for which isWanted is true. Each process
+// has a sheet, so whole boards would make the work of a large cluster quadratic.
+func (b board) selectMarked(isWanted func(id string, s sheet) bool) board {
+	selected := maps.Clone(b)
+	maps.DeleteFunc(selected, func(id string, s sheet) bool { return len(s.Reading)+len(s.Cleared) == 0 && !isWanted(id, s) })
+	return selected
+}
+
 // listStrikes returns the highest mark of each target since it was last cleared. The responses that the
 // process own is reading are no strikes for itself.
 func (b board) listStrikes(own string) map[uint64]mark {

@@ -120,12 +120,12 @@ func (q *Quarantine) Run(ctx context.Context) {
 	q.awaitCopies(q.edit(func(s *sheet) { s.HasStopped = true }))
 }
 
-// refresh wakes the copiers when the keepers change, and regularly while there may be strikes.
+// refresh wakes the copiers when the keepers change, and regularly while there are strikes.
 func (q *Quarantine) refresh(ctx context.Context) {
 	var known []string
 	for ctx.Err() == nil {
 		names, changed := q.listKeepers()
-		isActive := q.IsActive(true)
+		isActive := q.IsActive(false)
 		if isActive || !slices.Equal(names, known) {
 			q.wakeCopiers()
 		}
@@ -207,7 +207,7 @@ func (q *Quarantine) exchangeBoards(ctx context.Context, b board) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 
-	request := encode(b)
+	request := encode(b.selectMarked(func(id string, _ sheet) bool { return id == q.id }))
 	names, _ := q.listKeepers()
 
 	// Any peer may be the target's next owner, and must not even send a request. Such marks are rare.
@@ -219,25 +219,33 @@ func (q *Quarantine) exchangeBoards(ctx context.Context, b board) {
 	for _, name := range names {
 		wg.Go(func() {
 			if response, err := q.cfg.Ask(ctx, name, request); err == nil { // the others have a copy too
-				_ = q.mergeEncoded(response)
+				_, _ = q.mergeEncoded(response)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// Answer merges the board of a peer, and returns the result.
-func (q *Quarantine) Answer(_ context.Context, _ string, request []byte) ([]byte, error) {
-	if err := q.mergeEncoded(request); err != nil {
+// Answer merges the sheets of a peer. It returns those with marks, the current state of those that were sent, and
+// the sheets of the peer's earlier processes.
+func (q *Quarantine) Answer(_ context.Context, from string, request []byte) ([]byte, error) {
+	sent, err := q.mergeEncoded(request)
+	if err != nil {
 		return nil, err
 	}
-	return encode(q.copyBoard()), nil
+
+	isWanted := func(id string, s sheet) bool {
+		_, wasSent := sent[id]
+		return wasSent || s.Node == from
+	}
+	return encode(q.copyBoard().selectMarked(isWanted)), nil
 }
 
-func (q *Quarantine) mergeEncoded(data []byte) error {
+// mergeEncoded merges the sheets in data, and returns them.
+func (q *Quarantine) mergeEncoded(data []byte) (board, error) {
 	var b board
 	if err := json.Unmarshal(data, &b); err != nil {
-		return err
+		return nil, err
 	}
 
 	q.mu.Lock()
@@ -245,10 +253,10 @@ func (q *Quarantine) mergeEncoded(data []byte) error {
 
 	hadStrikes := len(q.strikes) > 0
 	q.mergeLocked(b)
-	if !hadStrikes && len(q.strikes) > 0 && !q.isWatchingLocked() {
+	if !hadStrikes && len(q.strikes) > 0 {
 		syncs.Notify(q.hasStrikes)
 	}
-	return nil
+	return b, nil
 }
 
 func encode(v any) []byte {

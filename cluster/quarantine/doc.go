@@ -15,7 +15,7 @@
 // beside the fatal one gets no second strike. The last node of a cluster reads none until a peer is back.
 //
 // Each process writes only its own sheet of strikes. It stores all sheets that it knows on disk, and
-// exchanges them with the keepers, its first three peers by name. Keepers decide nothing.
+// exchanges those with strikes with the keepers, its first three peers by name. Keepers decide nothing.
 //
 // Invariant: a target is set aside only if two processes in a row have died while they read its response.
 //

@@ -211,6 +211,17 @@ func TestNothingIsWatchedWithoutACrash(t *testing.T) {
 	})
 }
 
+func TestResponseOfAKeeperDoesNotGrowWithTheCluster(t *testing.T) {
+	keeper := Open(Config{FS: vfs.NewMem()})
+	for i := range 100 {
+		name := fmt.Sprint("node-", i)
+		response, err := keeper.Answer(t.Context(), name, encode(board{name: {Node: name, ChangedAt: time.Now()}}))
+		if err != nil || strings.Count(string(response), `"node"`) != 1 {
+			t.Fatalf("got %s, %v", response, err)
+		}
+	}
+}
+
 func TestSilentKeeperDelaysAScrapeOnlyBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := Open(Config{
