@@ -27,7 +27,7 @@ const None Secret = ""
 // minBytes is the minimum length of a secret. A shorter one could be guessed.
 const minBytes = 16
 
-// A List has the secrets that a node accepts. It signs with the first. A List is never empty.
+// A List has the secrets that a node accepts. Its own requests use the first. A List is never empty.
 type List []Secret
 
 // misplacedKeyword matches an attempt to add a secret that would change the previous one instead.
@@ -88,15 +88,15 @@ const (
 	// change is meant to exclude.
 	MaxWait = 5 * time.Minute
 
-	// Overlap is how long a node accepts a removed secret after it has stopped signing with it. Its peers need a
+	// Overlap is how long a node accepts a removed secret after it has stopped using it. Its peers need a
 	// few rounds of their own to find that all nodes have the new one.
 	Overlap = 15 * time.Second
 )
 
 // A Rotation follows the changes of the file. Nodes read a new file at different times, so a node accepts a new
-// secret at once, but signs with it only when all peers accept it:
+// secret at once, but sends with it only when all peers accept it:
 //
-//	file changes ─► signs with the old ── all peers accept, or MaxWait ─► signs with the new ── Overlap ─► rejects the old
+//	file changes ─► sends with the old ── all peers accept, or MaxWait ─► sends with the new ── Overlap ─► rejects the old
 type Rotation struct {
 	file      List
 	changedAt time.Time // of file[0]
@@ -128,13 +128,13 @@ func (r *Rotation) SetFile(file List, now time.Time) error {
 // Pending returns the secret with which the node should sign, if it does not yet.
 func (r *Rotation) Pending() (Secret, bool) { return r.file[0], r.file[0] != r.signing }
 
-// Deadline returns when the node signs with the pending secret at the latest, and whether all peers should have it
+// Deadline returns when the node sends with the pending secret at the latest, and whether all peers should have it
 // by now.
 func (r *Rotation) Deadline(now time.Time) (_ time.Time, isLate bool) {
 	return r.changedAt.Add(MaxWait), now.Sub(r.changedAt) > Propagation
 }
 
-// TrySwitch begins to sign with the pending secret if the wait is over.
+// TrySwitch begins to send with the pending secret if the wait is over.
 func (r *Rotation) TrySwitch(isAcceptedByAll bool, now time.Time) {
 	if !isAcceptedByAll && now.Sub(r.changedAt) < MaxWait {
 		return

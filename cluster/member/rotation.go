@@ -71,7 +71,7 @@ func (r *rotator) install() {
 	r.installed = list
 }
 
-// trySwitch begins to sign with a pending secret if the peers are ready. It returns an error if one is late.
+// trySwitch begins to send with a pending secret if the peers are ready. It returns an error if one is late.
 func (r *rotator) trySwitch(ctx context.Context) error {
 	next, isPending := r.rotation.Pending()
 	if !isPending {

@@ -226,8 +226,8 @@ func (q *Quarantine) exchangeBoards(ctx context.Context, b board) {
 	wg.Wait()
 }
 
-// Answer merges the sheets of a peer. It returns those with marks, the current state of those that were sent, and
-// the sheets of the peer's earlier processes.
+// Answer merges the sheets of a peer. It returns the sheets with marks, the current version of each received
+// sheet, and the sheets of the peer's earlier processes.
 func (q *Quarantine) Answer(_ context.Context, from string, request []byte) ([]byte, error) {
 	sent, err := q.mergeEncoded(request)
 	if err != nil {

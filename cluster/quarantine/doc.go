@@ -1,7 +1,7 @@
 // Package quarantine finds the targets whose responses end the process that scrapes them, and sets
 // them aside.
 //
-// Nothing is recorded while no process dies. After a death, a node watches the first response of each
+// Scrapes are not recorded until a process dies. After a death, a node watches the first response of each
 // target that is new to it. It writes a strike for the target before it reads the response, and removes
 // the strike if it survives. A strike that remains thus shows what a dead process was working on, whatever
 // has ended it:

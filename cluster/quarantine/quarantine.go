@@ -76,7 +76,7 @@ func (q *Quarantine) Check(t Target, isNew bool) (isWatched bool, err error) {
 		return false, err
 	}
 
-	// If the last node died too, nobody would scrape, and without disks nobody would remember. The wait
+	// If the last node died too, all scrapes would stop, and without disks the strikes would be lost. The wait
 	// has a limit, because the peers may never return.
 	if m.Strikes > 0 && time.Since(q.cfg.LastDeath()) < minBackoff {
 		if peers, _ := q.cfg.WatchPeers(); len(peers) == 0 {
@@ -196,8 +196,13 @@ func (q *Quarantine) mergeLocked(other board) {
 }
 
 // Release clears the targets that are set aside and have text in their name, and returns these names.
+// An empty text, as from an unset variable, matches none: each release may end three processes.
 func (q *Quarantine) Release(text string) []string {
 	names := []string{}
+	if text == "" {
+		return names
+	}
+
 	version := q.edit(func(s *sheet) {
 		for _, m := range q.strikes {
 			if m.Strikes >= maxStrikes && strings.Contains(m.Name, text) {

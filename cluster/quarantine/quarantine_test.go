@@ -111,6 +111,9 @@ func TestAnyNodeReleasesATarget(t *testing.T) {
 		w.locked(func() { deadly.isDeadly = false })
 
 		last := w.findProcess("node-9")
+		if got := last.Release(""); len(got) > 0 {
+			t.Errorf("an empty text has released %q", got)
+		}
 		if other, got := last.Release("target-1"), last.Release("-60"); len(other) > 0 || !slices.Equal(got, []string{"target-60"}) {
 			t.Errorf("released %q and %q", other, got)
 		}

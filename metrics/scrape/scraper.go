@@ -38,8 +38,9 @@ func (s *scraper) startLocked(j *job) {
 	wasIdle := t.isIdle()
 	t.beginScrape(j.slot)
 
-	needsNetHTTP := j.set.credentials == nil || t.id.addr == "" || t.unusual == t.id || j.watched != nil
-	canFetch := j.err == nil && !needsNetHTTP
+	needsNetHTTP := j.set.credentials == nil || t.id.addr == "" || t.unusual == t.id
+	isWatched := j.watched != nil // the fetch.Loop cannot wait between the headers and the body
+	canFetch := j.err == nil && !needsNetHTTP && !isWatched
 	switch {
 	case canFetch && wasIdle:
 		s.requestLocked(j)
