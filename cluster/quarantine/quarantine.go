@@ -69,24 +69,27 @@ var errSetAside = errors.New("its response has ended several processes; " +
 var errLastNode = errors.New("not scraped until a peer is back: " +
 	"another node has died while it read this response, and this is the last one")
 
-// Check returns an error if t must not be scraped. Otherwise it reports whether its response needs Watch.
-func (q *Quarantine) Check(t Target, isNew bool) (isWatched bool, err error) {
+// Check returns an error if t must not be scraped. Otherwise it returns the Watch for its response.
+func (q *Quarantine) Check(t Target, isNew bool) (*Watch, error) {
 	m, err := q.findStrikes(t)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 
 	// If the last node died too, all scrapes would stop, and without disks the strikes would be lost. The wait
 	// has a limit, because the peers may never return.
 	if m.Strikes > 0 && time.Since(q.cfg.LastDeath()) < minBackoff {
 		if peers, _ := q.cfg.WatchPeers(); len(peers) == 0 {
-			return false, errLastNode
+			return nil, errLastNode
 		}
 	}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return m.Strikes > 0 || (isNew && q.isWatchingLocked()), nil
+	if m.Strikes > 0 || (isNew && q.isWatchingLocked()) {
+		return &Watch{q: q, target: t}, nil
+	}
+	return nil, nil
 }
 
 // findStrikes returns the strikes of t, or an error if it is set aside.
@@ -108,28 +111,47 @@ func (q *Quarantine) findStrikes(t Target) (mark, error) {
 	return mark{}, fmt.Errorf("set aside until %s UTC: %w", m.retryAt().UTC().Format(time.TimeOnly), errSetAside)
 }
 
-// Watch records a strike for t, whose response has begun. The caller may then read it, and calls
-// survived when it has finished. An error means that the response must not be read.
-func (q *Quarantine) Watch(ctx context.Context, t Target) (survived func(), err error) {
+// A Watch covers one response. If it is nil, the response is not watched.
+type Watch struct {
+	q      *Quarantine
+	target Target
+	end    func() // nil: it has not begun
+}
+
+// Begin records a strike. An error means that the response must not be read. A target that has sent
+// nothing cannot end the process, so the caller waits for the headers first.
+func (w *Watch) Begin(ctx context.Context) error {
+	if w == nil {
+		return nil
+	}
+
 	for {
-		before, err := q.findStrikes(t)
+		before, err := w.q.findStrikes(w.target)
 		if err != nil {
-			return nil, err
+			return err
 		}
 
-		end, err := q.begin(ctx, t, before)
+		end, err := w.q.begin(ctx, w.target, before)
 		if err != nil {
-			return nil, err
+			return err
 		}
 
 		// The keepers may have known of a death before this node.
-		q.mu.Lock()
-		hasMore := q.strikes[t.Key].Strikes > before.Strikes
-		q.mu.Unlock()
+		w.q.mu.Lock()
+		hasMore := w.q.strikes[w.target.Key].Strikes > before.Strikes
+		w.q.mu.Unlock()
 		if !hasMore {
-			return func() { end(before.Strikes > 0) }, nil
+			w.end = func() { end(before.Strikes > 0) }
+			return nil
 		}
 		end(false)
+	}
+}
+
+// End records that the process has survived the response.
+func (w *Watch) End() {
+	if w != nil && w.end != nil {
+		w.end()
 	}
 }
 

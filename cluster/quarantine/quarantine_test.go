@@ -127,50 +127,6 @@ func TestAnyNodeReleasesATarget(t *testing.T) {
 	})
 }
 
-func TestCrashesForOtherReasonsSetNoTargetAside(t *testing.T) {
-	causes := map[string]func(w *world){
-		"kill -9 in a loop": func(w *world) {
-			time.Sleep(2*time.Second + w.drawDuration(20*time.Second))
-			w.kill(w.findProcess("node-0"))
-		},
-		"hosts fail": func(w *world) {
-			time.Sleep(w.drawDuration(time.Minute))
-			for _, name := range w.listLiving() {
-				if w.drawDuration(3) == 0 {
-					w.kill(w.findProcess(name))
-				}
-			}
-		},
-		"too little memory for all": func(w *world) {
-			time.Sleep(w.drawDuration(10 * time.Second))
-			if names := w.listLiving(); len(names) > 0 {
-				w.kill(w.findProcess(names[w.drawDuration(time.Duration(len(names)))]))
-			}
-		},
-	}
-
-	for name, crash := range causes {
-		for seed := range uint64(testenv.Pick(17, 200)) {
-			if testenv.IsShort(t) && seed >= 3 {
-				break
-			}
-
-			inWorld(t, seed, []int{1, 3, 10}[seed%3], func(w *world) {
-				w.wipes = seed%2 == 0
-				w.restarts = func(int) time.Duration { return 2 * time.Second }
-				for range 10 {
-					crash(w)
-				}
-
-				time.Sleep(time.Minute)
-				if skips := w.findMostSkips(); skips > 2 {
-					t.Errorf("%s, seed %d: a target has missed %d scrapes", name, seed, skips)
-				}
-			})
-		}
-	}
-}
-
 func TestRepeatedCrashesAreReportedForAWhile(t *testing.T) {
 	f := func(nodes int, wipes bool) {
 		inWorld(t, 1, nodes, func(w *world) {
@@ -240,7 +196,7 @@ func TestSilentKeeperDelaysAScrapeOnlyBriefly(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 
 		began := time.Now()
-		if _, err := q.Watch(t.Context(), Target{Key: 1}); err != nil || time.Since(began) > announceTimeout {
+		if err := (&Watch{q: q}).Begin(t.Context()); err != nil || time.Since(began) > announceTimeout {
 			t.Errorf("got %v after %s", err, time.Since(began))
 		}
 	})

@@ -225,11 +225,11 @@ func (w *world) scrape(t *target, slot time.Time) bool {
 		return false
 	}
 
-	survived := func() {}
+	var watch *Watch
 	if isNew := t.reader != p; p.IsActive(isNew) {
-		isWatched, err := p.Check(t.Target, isNew)
-		if isWatched {
-			survived, err = p.Watch(p.ctx, t.Target)
+		var err error
+		if watch, err = p.Check(t.Target, isNew); err == nil {
+			err = watch.Begin(p.ctx)
 		}
 		if err != nil && p.ctx.Err() == nil {
 			w.locked(func() { t.skipped++ })
@@ -247,7 +247,7 @@ func (w *world) scrape(t *target, slot time.Time) bool {
 		return false
 	}
 
-	survived()
+	watch.End()
 	t.reader = p
 	w.locked(func() { t.scraped = append(t.scraped, slot) })
 	return true

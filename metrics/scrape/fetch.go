@@ -48,7 +48,7 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 		return fetch.Page{}, fetch.NewStatusError(resp.Status, body)
 	}
 
-	if err := j.watchResponse(ctx); err != nil {
+	if err := j.watch.Begin(ctx); err != nil {
 		return fetch.Page{}, err
 	}
 

@@ -40,8 +40,7 @@ type job struct {
 	err         error  // why there is no page
 	lastPage    keptPage
 
-	watched  *quarantine.Target // nil: the response is not watched
-	survived func()             // ends the watch; nil: it has not begun
+	watch *quarantine.Watch // nil: the response is not watched
 
 	connCutoff time.Time // an older connection is not used; zero: any is
 	renew      bool      // net/http may have a connection from before connCutoff

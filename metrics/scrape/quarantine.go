@@ -1,7 +1,6 @@
 package scrape
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
@@ -10,19 +9,15 @@ import (
 )
 
 // checkQuarantineLocked returns an error if the target of j is set aside. If its response must be watched, it
-// sets j.watched. The caller must hold the pool's mu.
-func (j *job) checkQuarantineLocked(d schedule.Due) error {
+// sets j.watch. The caller must hold the pool's mu.
+func (j *job) checkQuarantineLocked(d schedule.Due) (err error) {
 	q := j.set.cfg.Quarantine
 	isNew := j.size == 0 || j.returned || d.From != "" || d.CaughtUp
 	if !q.IsActive(isNew) {
 		return nil
 	}
 
-	target := j.describeForQuarantine()
-	isWatched, err := q.Check(target, isNew)
-	if isWatched {
-		j.watched = &target
-	}
+	j.watch, err = q.Check(j.describeForQuarantine(), isNew)
 	return err
 }
 
@@ -41,20 +36,4 @@ func (j *job) describeForQuarantine() quarantine.Target {
 	settings := fmt.Sprintln(node, j.id.key, j.id.url, j.id.Interval, j.id.Timeout, rules,
 		cfg.Protocols, cfg.Compression, cfg.NativeHistograms, cfg.ClassicHistograms, cfg.ConvertToNHCB)
 	return quarantine.Target{Key: uint64(owner.StringKey(settings)), Name: j.id.Shown, Interval: j.id.Interval}
-}
-
-// watchResponse records that j is about to read its response, if it is watched. A target that has sent
-// nothing cannot end the process, so the wait for a slow one is not part of it.
-func (j *job) watchResponse(ctx context.Context) (err error) {
-	if j.watched != nil {
-		j.survived, err = j.set.cfg.Quarantine.Watch(ctx, *j.watched)
-	}
-	return err
-}
-
-// endWatch records that the process has survived the response.
-func (j *job) endWatch() {
-	if j.survived != nil {
-		j.survived()
-	}
 }

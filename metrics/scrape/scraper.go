@@ -39,7 +39,7 @@ func (s *scraper) startLocked(j *job) {
 	t.beginScrape(j.slot)
 
 	needsNetHTTP := j.set.credentials == nil || t.id.addr == "" || t.unusual == t.id
-	isWatched := j.watched != nil // the fetch.Loop cannot wait between the headers and the body
+	isWatched := j.watch != nil // the fetch.Loop cannot wait between the headers and the body
 	canFetch := j.err == nil && !needsNetHTTP && !isWatched
 	switch {
 	case canFetch && wasIdle:
@@ -57,7 +57,7 @@ func (s *scraper) startLocked(j *job) {
 // scrapeWithNetHTTP scrapes the target and appends the samples in one batch. It occupies a
 // goroutine and a buffer while it waits for the target.
 func (s *scraper) scrapeWithNetHTTP(j *job) scrapecache.Result {
-	defer j.endWatch()
+	defer j.watch.End()
 
 	var pg fetch.Page
 	if j.err == nil {

@@ -40,7 +40,7 @@ func (j *job) fetchProfile(ctx context.Context, address string) (*responseBody, 
 		return nil, newStatusError(resp)
 	}
 
-	if err := j.watchResponse(ctx); err != nil {
+	if err := j.watch.Begin(ctx); err != nil {
 		return nil, err
 	}
 

@@ -57,8 +57,7 @@ type job struct {
 	baselineReady chan struct{} // closed when the baseline arrives; nil: none is expected
 	isFetched     bool          // the next profile of the source may start; guarded by the pool's mu
 
-	watched  *quarantine.Target // nil: the response is not watched
-	survived func()             // ends the watch; nil: it has not begun
+	watch *quarantine.Watch // nil: the response is not watched
 }
 
 // timeout returns the timeout of the request.
@@ -106,7 +105,7 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	if err := j.checkQuarantine(); err != nil {
 		return jobResult{err: err}
 	}
-	defer j.endWatch()
+	defer j.watch.End()
 
 	ctx, cancel := context.WithTimeout(p.requestCtx, j.timeout())
 	defer cancel()

@@ -1,7 +1,6 @@
 package scrape
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
@@ -9,7 +8,7 @@ import (
 )
 
 // checkQuarantine returns an error if any profile of j's target is set aside, because each of the others
-// might end further processes. If the response must be watched, it sets j.watched.
+// might end further processes. If the response must be watched, it sets j.watch.
 func (j *job) checkQuarantine() error {
 	q := j.set.cfg.Quarantine
 	if !q.IsActive(j.isNew) {
@@ -17,13 +16,12 @@ func (j *job) checkQuarantine() error {
 	}
 
 	for _, req := range j.scrape.requests {
-		target := j.describeForQuarantine(req.url, req.redactedURL)
-		isWatched, err := q.Check(target, j.isNew)
+		watch, err := q.Check(j.describeForQuarantine(req.url, req.redactedURL), j.isNew)
 		if err != nil {
 			return err
 		}
-		if isWatched && req.url == j.req.url {
-			j.watched = &target
+		if req.url == j.req.url {
+			j.watch = watch
 		}
 	}
 	return nil
@@ -41,19 +39,4 @@ func (j *job) describeForQuarantine(url, redactedURL string) quarantine.Target {
 
 	settings := fmt.Sprintln(node, j.key, url, cfg.Interval, cfg.Timeout)
 	return quarantine.Target{Key: uint64(owner.StringKey(settings)), Name: redactedURL, Interval: cfg.Interval}
-}
-
-// watchResponse records that j is about to read its response, if it is watched.
-func (j *job) watchResponse(ctx context.Context) (err error) {
-	if j.watched != nil {
-		j.survived, err = j.set.cfg.Quarantine.Watch(ctx, *j.watched)
-	}
-	return err
-}
-
-// endWatch records that the process has survived the response.
-func (j *job) endWatch() {
-	if j.survived != nil {
-		j.survived()
-	}
 }
