@@ -158,7 +158,7 @@ func (n *Node) serveRound() {
 
 	round := n.agenda.Turn(n.clock(), n.view, changed)
 	for _, d := range round.Due {
-		n.w.recordServed(n, d)
+		n.w.serveSlot(n, d)
 	}
 	n.announceMoves(round.Moves)
 

@@ -57,6 +57,8 @@
 //	  one faulty node: the timeout at most         TestOneFaultyNode…
 //	  a node that is cut from the receiver relays  TestABlockedNode…
 //	  any faults: no deadlock                      TestAllQueuesDrainAfterAnyFaults
+//	a deadly target ends three processes at most   TestDeadlyTargets…
+//	  other crashes set no target aside            TestCrashesForOtherReasons…
 //	aggregates: exact counts and no spike          TestAggregatesObeyTheirLaws
 //
 // Staleness markers of scrapes are not modelled. Tests in metrics/scrape and e2e check that moves and
@@ -124,6 +126,8 @@ type World struct {
 	watchers      map[roster.Instance][]*Node // the nodes that keep a lifeline to an incarnation
 	rings         map[uint64]owner.View       // one View for each set of names
 
+	serveSlot func(*Node, schedule.Due) // recordServed, unless a test models the scrape
+
 	trace func(string) // receives the trace; may be nil
 
 	agreed time.Time     // when all nodes had the same digest
@@ -175,6 +179,7 @@ func New(cfg Config) *World {
 	}
 	w.now = w.start
 	w.agreed = w.start
+	w.serveSlot = w.recordServed
 
 	for i := range cfg.Keys {
 		key := owner.Key(w.rnd.Uint64())
