@@ -3,6 +3,7 @@ package scrapecache
 import (
 	"bytes"
 	"cmp"
+	"strings"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/textparse"
@@ -10,6 +11,16 @@ import (
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
+)
+
+// A sink keeps the help and unit of each family, and queues them again and again. They only describe
+// the samples, so an excess is cut and does not fail the scrape.
+const (
+	// maxTextBytes bounds one help or unit. It is four times what Mimir stores by default.
+	maxTextBytes = 4 << 10
+
+	// maxPageTextBytes bounds their sum for a page. It suffices for 40,000 families with long texts.
+	maxPageTextBytes = 8 << 20
 )
 
 // A family holds the metadata of the current metric family. In the text format the raw lines are
@@ -32,6 +43,8 @@ type family struct {
 	// The last type from a parser, also if metadata is not forwarded.
 	typeName   []byte
 	parsedType model.MetricType
+
+	pageTextBytes int // of the help and unit of this family and all earlier ones, once they are cut
 }
 
 // observeLine records a metadata line of the text format.
@@ -43,6 +56,7 @@ func (f *family) observeLine(kind entryFlags, line []byte) {
 	case kind&isHelp != 0:
 		f.helpLine = line
 		f.helpLast = true
+		f.countText(line)
 	default:
 		return
 	}
@@ -132,7 +146,7 @@ func (f *family) parseLines() *telemetry.Metadata {
 		md.Type = typ.Metric
 	}
 	if string(help.Family) == md.Family {
-		md.Help = help.HelpText()
+		md.Help = f.limitText(help.HelpText())
 	}
 	return md
 }
@@ -150,9 +164,25 @@ func (f *family) observeEntry(kind textparse.Entry, name, text []byte, metric mo
 	case textparse.EntryType:
 		md.Type = metric
 	case textparse.EntryHelp:
-		md.Help = string(text)
+		f.countText(text)
+		md.Help = f.limitText(string(text))
 	default:
-		md.Unit = string(text)
+		f.countText(text)
+		md.Unit = f.limitText(string(text))
 	}
 	f.parsed = &md
+}
+
+// countText adds a help or unit to the sum of the page.
+func (f *family) countText(text []byte) { f.pageTextBytes += min(len(text), maxTextBytes) }
+
+// limitText returns the part of the current help or unit that is forwarded.
+func (f *family) limitText(text string) string {
+	switch {
+	case f.pageTextBytes > maxPageTextBytes:
+		return ""
+	case len(text) > maxTextBytes:
+		return strings.Clone(strings.ToValidUTF8(text[:maxTextBytes], "")) // a copy frees the rest
+	}
+	return text
 }
