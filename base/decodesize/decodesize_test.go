@@ -12,6 +12,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
 	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // wrapInFields puts content into nested fields, the outermost first.
@@ -129,16 +131,18 @@ func FuzzOTLP(f *testing.F) {
 	f.Add(wrapInFields([]byte{1, 2, 3}, 1, 2, 2, 10, 1, 8, 2))
 	f.Add([]byte(`{"resourceSpans":[{"scopeSpans":[{"spans":[{"name":"a","attributes":[{"key":"k","value":{"intValue":"1"}}]}]}]}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, m := range []*Message{OTLPMetrics, OTLPLogs, OTLPTraces} {
-			if n, err := m.Estimate(body); err == nil {
-				if n < 0 || n > 128*len(body) {
-					t.Errorf("the estimate for %d bytes is %d", len(body), n)
+		fuzztest.CheckCost(t, len(body), func() {
+			for _, m := range []*Message{OTLPMetrics, OTLPLogs, OTLPTraces} {
+				if n, err := m.Estimate(body); err == nil {
+					if n < 0 || n > 128*len(body) {
+						t.Errorf("the estimate for %d bytes is %d", len(body), n)
+					}
+					_ = newRequest(m).UnmarshalProto(body)
 				}
-				_ = newRequest(m).UnmarshalProto(body)
+				if _, err := EstimateJSON(body); err == nil {
+					_ = newRequest(m).UnmarshalJSON(body)
+				}
 			}
-			if _, err := EstimateJSON(body); err == nil {
-				_ = newRequest(m).UnmarshalJSON(body)
-			}
-		}
+		})
 	})
 }

@@ -127,10 +127,10 @@ func (n *fuzzedNode) waitForListener(f *testing.F, send func() error) {
 	}
 }
 
-// check calls send, and fails the test for its error, a large allocation or a recovered panic.
+// check calls send, and fails the test for its error, a high cost or a recovered panic.
 func (n *fuzzedNode) check(t *testing.T, inputBytes int, send func() error) {
 	t.Helper()
-	fuzztest.CheckAllocation(t, inputBytes, func() {
+	fuzztest.CheckCost(t, inputBytes, func() {
 		if err := send(); err != nil {
 			t.Error(err)
 		}

@@ -27,7 +27,7 @@ func FuzzRequest(f *testing.F) {
 			path = PathRaw
 		}
 		r := New(Config{Next: &recorder{}, Labels: map[string]string{"source": "api"}, MaxBytes: 64 << 10, IncomingTime: true})
-		fuzztest.CheckAllocation(t, len(body), func() {
+		fuzztest.CheckCost(t, len(body), func() {
 			code, text := post(t, r, path, header("Content-Type", contentType, "Content-Encoding", encoding, "X-Scope-OrgID", tenant), body)
 			if code >= http.StatusInternalServerError {
 				t.Errorf("got %d %q, so the sender would retry", code, text)
@@ -56,7 +56,7 @@ func FuzzLongLabelsArriveInParts(f *testing.F) {
 			}
 		})
 
-		fuzztest.CheckAllocation(t, len(body)/64, func() {
+		fuzztest.CheckCost(t, len(body)/64, func() {
 			code, _ := post(t, New(Config{Next: next, MaxBytes: 4 << 20}), PathPush, header(), []byte(body))
 			isComplete := code == http.StatusNoContent && missing == 0 && int(lines)*len(value) <= 2<<30
 			isTooLarge := code == http.StatusRequestEntityTooLarge && (int(lines)+1)*(len(value)+16) > 2<<30

@@ -111,7 +111,7 @@ func FuzzRequests(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body, attributes string) {
 		source, _ := sourcetest.NewSource(nil)
 		wrapped := encodeRecords(fuzztest.Gzip([]byte(body)))
-		fuzztest.CheckAllocation(t, len(body)+len(attributes), func() {
+		fuzztest.CheckCost(t, len(body)+len(attributes), func() {
 			postBody(NewHeroku(DrainConfig{Source: source}), "/", body)
 			postBody(NewFirehose(DrainConfig{Source: source}), "/", body)
 			if w := postBody(NewFirehose(DrainConfig{Source: source}), "/", wrapped, "X-Amz-Firehose-Common-Attributes", attributes); w.Code != http.StatusOK {

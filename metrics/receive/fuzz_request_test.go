@@ -33,7 +33,7 @@ func FuzzRequest(f *testing.F) {
 			body = snappy.Encode(nil, body)
 		}
 		r := newReceiver(t, Config{Messages: []string{MessageV1, MessageV2}, Metadata: true, Typed: true}, newRecordingSink(t))
-		fuzztest.CheckAllocation(t, size, func() {
+		fuzztest.CheckCost(t, size, func() {
 			first, second := post(r, body, "Content-Type", contentType), post(r, body, "Content-Type", contentType)
 			if first.Code >= http.StatusInternalServerError || second.Code != first.Code {
 				t.Errorf("got %d %q, then %d %q", first.Code, first.Body, second.Code, second.Body)

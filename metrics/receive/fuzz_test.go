@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // Any input is decoded or rejected within the memory limit, and decoded series are valid for a
@@ -28,13 +29,12 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		const limit = 1 << 20
-		first, err := decodeWithin(limit, MessageV1, body)
-		if err == nil {
-			checkRequest(t, first)
-		}
-		second, err := decodeWithin(limit, MessageV2, body)
-		if err == nil {
-			checkRequest(t, second)
+		for _, message := range []string{MessageV1, MessageV2} {
+			fuzztest.CheckCost(t, len(body), func() {
+				if r, err := decodeWithin(limit, message, body); err == nil {
+					checkRequest(t, r)
+				}
+			})
 		}
 	})
 }

@@ -81,7 +81,7 @@ func FuzzHistoryArrivesInParts(f *testing.F) {
 		sink := newMeasuringSink(t)
 		r := newReceiver(t, Config{}, sink)
 		var code int
-		fuzztest.CheckAllocation(t, req.Size()/64, func() { code = post(r, encodeV1(req)).Code })
+		fuzztest.CheckCost(t, req.Size()/64, func() { code = post(r, encodeV1(req)).Code })
 
 		const otherLabelBytes = 32
 		switch {
@@ -103,7 +103,7 @@ func TestRepeatedSymbolsAreReserved(t *testing.T) {
 	f := func(wantCode int, series ...writev2.TimeSeries) {
 		t.Helper()
 		body := encodeV2(writev2.Request{Symbols: symbols, Timeseries: series})
-		fuzztest.CheckAllocation(t, 8<<10, func() {
+		fuzztest.CheckCost(t, 8<<10, func() {
 			if code := post(r, body, "Content-Type", typeV2).Code; code != wantCode {
 				t.Errorf("status %d; want %d", code, wantCode)
 			}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/base/decodesize"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // generateMessage returns a random message of the schema. With faults, one field in so many has
@@ -132,7 +133,7 @@ func FuzzValidate(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, s := range Signals {
-			checkValidation(t, s, body)
+			fuzztest.CheckCost(t, len(body), func() { checkValidation(t, s, body) })
 		}
 	})
 }

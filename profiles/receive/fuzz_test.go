@@ -47,7 +47,7 @@ func FuzzRequest(f *testing.F) {
 			req.Header.Set(format.encodingHeader, "gzip")
 		}
 		next, w := &recorder{}, httptest.NewRecorder()
-		fuzztest.CheckAllocation(t, len(query)+len(body), func() { New(Config{Next: next}).ServeHTTP(w, req) })
+		fuzztest.CheckCost(t, len(query)+len(body), func() { New(Config{Next: next}).ServeHTTP(w, req) })
 		if w.Code != http.StatusOK && len(next.got) > 0 {
 			t.Errorf("got %d %q, but %d profiles were forwarded", w.Code, w.Body, len(next.got))
 		}

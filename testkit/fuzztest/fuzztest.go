@@ -1,7 +1,7 @@
 // Package fuzztest has the checks that fuzz targets of network input share.
 //
 // The fuzzing engine reports panics, fatal errors and inputs that take ten seconds. It does
-// not notice a large allocation, or a panic that a server has recovered from.
+// not notice a large allocation, a slow input, or a panic that a server has recovered from.
 package fuzztest
 
 import (

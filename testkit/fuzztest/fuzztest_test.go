@@ -3,6 +3,7 @@ package fuzztest
 import (
 	"runtime"
 	"testing"
+	"time"
 )
 
 // A failureRecorder is a test whose failure is only recorded.
@@ -41,4 +42,20 @@ func TestPanicLogReportsOnlyPanics(t *testing.T) {
 	f(true, "http: panic serving 127.0.0.1:1: nil map")
 	f(false, "datagram rejected")
 	f(true, "request failed", "panic", "nil map")
+}
+
+func TestCPUTimeIsLimited(t *testing.T) {
+	f := func(limit, work time.Duration, wantFailure bool) {
+		t.Helper()
+		r := &failureRecorder{TB: t}
+		checkTime(r, limit, func() {
+			for start := readProcessTime(); readProcessTime()-start < work; {
+			}
+		})
+		if r.failed != wantFailure {
+			t.Errorf("%s with a limit of %s: failed is %t", work, limit, r.failed)
+		}
+	}
+	f(baseTime, time.Millisecond, false)
+	f(time.Millisecond, 5*time.Millisecond, true)
 }

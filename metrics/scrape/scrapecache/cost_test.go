@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"hash/maphash"
 	"math/rand/v2"
-	"runtime/metrics"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/protofield"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 // An emptyHeap leaves the whole budget to the scrape.
@@ -36,16 +37,6 @@ func newBoundedVisit(media string, options uint8) *Visit {
 		Page: fetch.Page{ContentType: media}, Check: func() error { return nil },
 		Budget: memory.NewBudget(memory.Config{Limit: 64 << 20, Heap: emptyHeap{}}).NewAccount(),
 	}
-}
-
-// measureCost returns the bytes that f allocates and its CPU time.
-func measureCost(f func()) (uint64, time.Duration) {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-	metrics.Read(sample)
-	before, start := sample[0].Value.Uint64(), processTime()
-	f()
-	metrics.Read(sample)
-	return sample[0].Value.Uint64() - before, processTime() - start
 }
 
 // nest wraps content in fields, of which the first is the outermost.
@@ -67,7 +58,7 @@ func TestExtremePageFailsBeforeItIsDecoded(t *testing.T) {
 		v.Page.Body = []byte(page)
 
 		var r Result
-		allocated, _ := measureCost(func() {
+		cost := fuzztest.MeasureCost(func() {
 			r = w.AppendPage(v)
 			for range v.ListSeries(v.Page.Body) {
 			}
@@ -75,8 +66,8 @@ func TestExtremePageFailsBeforeItIsDecoded(t *testing.T) {
 		if r.Err == nil || !strings.Contains(r.Err.Error(), want) || len(r.Err.Error()) > 500 || !r.Kept {
 			t.Errorf("%s: the error is %.600v; want %q", name, r.Err, want)
 		}
-		if allocated > 32<<20 {
-			t.Errorf("%s: %d MiB are allocated", name, allocated>>20)
+		if cost.Bytes > 32<<20 {
+			t.Errorf("%s: %d MiB are allocated", name, cost.Bytes>>20)
 		}
 	}
 	many := func(s string) string { return strings.Repeat(s, 1_000_000) }
@@ -166,9 +157,9 @@ func TestOrdinaryPageIsParsedInLinearTime(t *testing.T) {
 		v.Page.Body = []byte(page)
 
 		var r Result
-		allocated, took := measureCost(func() { r = New(maphash.MakeSeed()).AppendPage(v) })
-		if r.Err != nil || r.Total != 20_000 || allocated > 512<<20 || took > 3*time.Second {
-			t.Errorf("%.30q: %d samples, %d MiB, %s, %v", page, r.Total, allocated>>20, took, r.Err)
+		cost := fuzztest.MeasureCost(func() { r = New(maphash.MakeSeed()).AppendPage(v) })
+		if r.Err != nil || r.Total != 20_000 || cost.Bytes > 512<<20 || cost.Time > 3*time.Second {
+			t.Errorf("%.30q: %d samples, %d MiB, %s, %v", page, r.Total, cost.Bytes>>20, cost.Time, r.Err)
 		}
 	}
 	const starts, metadata, native, nhcb = 1, 1 << 2, 1 << 5, 1 << 7
@@ -232,7 +223,8 @@ func TestStartTimestampsEqualThoseOfPrometheus(t *testing.T) {
 }
 
 // FuzzRepeatedElement repeats a part of a page until it has 2 MiB, since the engine makes only small inputs.
-// For protobuf, path has the numbers of the fields around the part.
+// Such a page is slow, so the engine tries two short ones first. For protobuf, path has
+// the numbers of the fields around the part.
 func FuzzRepeatedElement(f *testing.F) {
 	for _, options := range []uint8{0, 0xff} {
 		f.Add(uint8(0), "x{", `a="",`, "} 1\n", []byte{}, options)
@@ -244,29 +236,50 @@ func FuzzRepeatedElement(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, format uint8, head, part, tail string, path []byte, options uint8) {
 		media := []string{mediaText, mediaOpenMetrics, mediaProtobuf}[format%3]
-		middle := strings.Repeat(part, (2<<20)/max(len(part), 1))
-		for _, number := range slices.Backward(path[:min(len(path), 6)]) {
-			middle = nest(middle, protowire.Number(number))
+		measure := func(size int) fuzztest.Cost {
+			middle := strings.Repeat(part, size/max(len(part), 1))
+			for _, number := range slices.Backward(path[:min(len(path), 6)]) {
+				middle = nest(middle, protowire.Number(number))
+			}
+			page := []byte(head + middle + tail)
+			if media == mediaProtobuf && head != "" {
+				page = protowire.AppendBytes(nil, page)
+			}
+			return checkPageCosts(t, media, options, []byte(head+part+tail), page)
 		}
-		page := []byte(head + middle + tail)
-		if media == mediaProtobuf && head != "" {
-			page = protowire.AppendBytes(nil, page)
-		}
 
-		w, v := New(maphash.MakeSeed()), newBoundedVisit(media, options)
-		v.Budget = memory.NewBudget(memory.Config{Limit: 16 << 20, Heap: emptyHeap{}}).NewAccount()
-		for _, body := range [][]byte{[]byte(head + part + tail), page} {
-			v.Page.Body = body
-			v.Deadline = time.Now().Add(time.Second)
+		if fuzztest.IsFuzzing() {
+			// Four times the size costs four times as much if that is linear, and sixteen times if it is
+			// quadratic. The constants cover the noise of the measurement.
+			short, long := measure(1<<10), measure(4<<10)
+			growsFast := long.Bytes > 8*short.Bytes+256<<10 || long.Time > 8*short.Time+2*time.Millisecond
 
-			var r Result
-			allocated, took := measureCost(func() { r = w.AppendPage(v) })
-			hasPanicked := r.Err != nil && strings.Contains(r.Err.Error(), "has caused a panic")
-
-			// Most of these bytes are garbage.
-			if hasPanicked || !r.Kept || allocated > 256<<20 || took > 3*time.Second {
-				t.Errorf("%d bytes take %d MiB and %s: %v", len(body), allocated>>20, took, r.Err)
+			// Only the full size shows a deep recursion, or a quadratic cost with a small factor.
+			isSampled := crc32.ChecksumIEEE(fmt.Append(nil, format, head, part, tail, path, options))%256 == 0
+			if !growsFast && !isSampled {
+				return
 			}
 		}
+		measure(2 << 20)
 	})
+}
+
+// checkPageCosts scrapes successive pages of one target, and returns the cost of the last.
+func checkPageCosts(t *testing.T, media string, options uint8, pages ...[]byte) (cost fuzztest.Cost) {
+	w, v := New(maphash.MakeSeed()), newBoundedVisit(media, options)
+	v.Budget = memory.NewBudget(memory.Config{Limit: 16 << 20, Heap: emptyHeap{}}).NewAccount()
+	for _, page := range pages {
+		v.Page.Body = page
+		v.Deadline = time.Now().Add(time.Second)
+
+		var r Result
+		cost = fuzztest.MeasureCost(func() { r = w.AppendPage(v) })
+		hasPanicked := r.Err != nil && strings.Contains(r.Err.Error(), "has caused a panic")
+
+		// Most of these bytes are garbage.
+		if hasPanicked || !r.Kept || cost.Bytes > 256<<20 || cost.Time > 3*time.Second {
+			t.Errorf("%d bytes take %d MiB and %s: %v", len(page), cost.Bytes>>20, cost.Time, r.Err)
+		}
+	}
+	return cost
 }

@@ -38,7 +38,7 @@ func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
 	sink := newRecorder()
 	memory := &Cache{}
 	for i := range 2 {
-		fuzztest.CheckAllocation(t, len(page), func() {
+		fuzztest.CheckCost(t, len(page), func() {
 			r := w.AppendPage(&Visit{
 				Rules: rules, Target: target, Memory: memory, Sink: sink, Start: time.Now(), Time: time.Unix(int64(1000+i), 0),
 				Page: fetch.Page{Body: page[:len(page):len(page)], ContentType: media}, Check: func() error { return nil },

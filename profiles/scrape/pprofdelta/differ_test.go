@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/pprof/profile"
+
+	"github.com/divvy-collector/divvy/testkit/fuzztest"
 )
 
 var memoryCounters = []string{"alloc_objects", "alloc_space"}
@@ -345,11 +347,12 @@ func FuzzDiff(f *testing.F) {
 		if err != nil {
 			base = nil
 		}
-		_, _, _ = Check(bufio.NewReader(bytes.NewReader(raw)))
+		fuzztest.CheckCost(t, len(raw), func() { _, _, _ = Check(bufio.NewReader(bytes.NewReader(raw))) })
 		before, err := profile.ParseUncompressed(raw)
 		readable := err == nil && before.CheckValid() == nil
 		for range 2 {
-			got, err := d.Diff(raw, base, memoryCounters, "c")
+			var got Delta
+			fuzztest.CheckCost(t, len(raw)+len(peer), func() { got, err = d.Diff(raw, base, memoryCounters, "c") })
 			if err != nil {
 				return
 			}
