@@ -13,8 +13,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 )
 
-// maxFamilies limits the size of a familyTable.
-const maxFamilies = 50_000
+// The limits of a familyTable. Its bytes suffice for all families with texts of usual length.
+const (
+	maxFamilies    = 50_000
+	maxFamilyBytes = 32 << 20
+)
 
 // A familyTable stores the metadata from senders of version 1.0, which send it in separate
 // requests.
@@ -28,7 +31,7 @@ type familyTable struct {
 
 func newFamilyTable() *familyTable {
 	f := &familyTable{byName: map[familyKey]*telemetry.Metadata{}}
-	f.sent = cache.New[familyKey, struct{}](math.MaxInt, math.MaxInt).WithExpiry(cache.LongPeriod, &f.mu)
+	f.sent = cache.New[familyKey, struct{}](math.MaxInt, maxFamilyBytes).WithExpiry(cache.LongPeriod, &f.mu)
 	f.sent.OnEvict = func(key familyKey) { delete(f.byName, key) }
 	return f
 }
@@ -36,7 +39,8 @@ func newFamilyTable() *familyTable {
 // A familyKey identifies a family. The tenant is that of the request, and may be empty.
 type familyKey struct{ tenant, name string }
 
-// storeMetadata adds or updates families. New families beyond maxFamilies are ignored.
+// storeMetadata adds or updates families. New families beyond maxFamilies are ignored, and
+// beyond maxFamilyBytes the oldest are forgotten.
 func (f *familyTable) storeMetadata(tenant string, list []telemetry.Metadata) {
 	if len(list) == 0 {
 		return
@@ -54,7 +58,7 @@ func (f *familyTable) storeMetadata(tenant string, list []telemetry.Metadata) {
 			continue
 		}
 
-		f.sent.Put(key, struct{}{}, 0)
+		f.sent.Put(key, struct{}{}, len(tenant)+len(md.Family)+len(md.Unit)+len(md.Help))
 		if old == nil || *old != *md {
 			f.byName[key] = md
 		}
