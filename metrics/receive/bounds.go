@@ -6,7 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/base/decodesize"
 )
 
-// The decoded sizes of the elements of both request versions.
+// The decoded sizes of the elements of both request versions. One series may have all labels or
+// samples, and their slice then exists twice while it grows.
 var (
 	histogramField = decodesize.Field{Bytes: 400, Inner: &decodesize.Message{
 		8: {Bytes: 8}, 9: {PerByte: 8}, 11: {Bytes: 8}, 12: {PerByte: 8}, // spans and deltas
@@ -15,9 +16,9 @@ var (
 	requestSizes = map[string]*decodesize.Message{
 		MessageV1: {
 			1: {Bytes: 128, Inner: &decodesize.Message{ // series
-				1: {Bytes: 48},                                             // labels
-				2: {Bytes: 32},                                             // samples
-				3: {Bytes: 80, Inner: &decodesize.Message{1: {Bytes: 48}}}, // exemplars
+				1: {Bytes: 96},                                              // labels
+				2: {Bytes: 128},                                             // samples
+				3: {Bytes: 160, Inner: &decodesize.Message{1: {Bytes: 96}}}, // exemplars
 				4: histogramField,
 			}},
 			3: {Bytes: 96}, // metadata
@@ -26,9 +27,9 @@ var (
 			4: {Bytes: 16}, // symbols
 			5: {Bytes: 256, Inner: &decodesize.Message{ // series
 				1: {PerByte: 32}, // references, which become labels
-				2: {Bytes: 48},   // samples
+				2: {Bytes: 128},  // samples
 				3: histogramField,
-				4: {Bytes: 80, Inner: &decodesize.Message{1: {PerByte: 32}}}, // exemplars
+				4: {Bytes: 160, Inner: &decodesize.Message{1: {PerByte: 32}}}, // exemplars
 			}},
 		},
 	}
