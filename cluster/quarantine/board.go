@@ -17,6 +17,10 @@ const (
 	minBackoff = 5 * time.Minute
 	maxBackoff = 6 * time.Hour
 
+	// doubtPeriod is how long before a strike the crashes of a node count against it. A loop of them that
+	// has ended earlier has not caused the strike.
+	doubtPeriod = 3 * time.Minute
+
 	// sheetLifetime is how long a sheet without marks, or with only single strikes, is kept after its last
 	// change. It spans minCrashes restarts at the longest delay of Kubernetes.
 	sheetLifetime = 30 * time.Minute
@@ -30,14 +34,8 @@ type mark struct {
 	Target
 	Strikes int       `json:"strikes"`
 	At      time.Time `json:"at"`
-}
 
-// retryAt returns until when the target is set aside, or the zero time.
-func (m mark) retryAt() time.Time {
-	if m.Strikes < maxStrikes {
-		return time.Time{}
-	}
-	return m.At.Add(backoff.Delay(minBackoff, maxBackoff, m.Strikes-maxStrikes))
+	IsRelease bool `json:"release,omitempty"` // an operator has cleared it, and not a response
 }
 
 // A sheet has the marks of one process. Its slices are never changed in place.
@@ -78,22 +76,27 @@ func (b board) selectMarked(isWanted func(id string, s sheet) bool) board {
 	return selected
 }
 
-// listStrikes returns the highest mark of each target since it was last cleared. The responses that the
-// process own is reading are no strikes for itself.
-func (b board) listStrikes(own string) map[uint64]mark {
-	clearedAt := map[uint64]time.Time{}
+// listCleared returns the latest mark that has cleared each target.
+func (b board) listCleared() map[uint64]mark {
+	cleared := map[uint64]mark{}
 	for _, s := range b {
 		for _, m := range s.Cleared {
-			if m.At.After(clearedAt[m.Key]) {
-				clearedAt[m.Key] = m.At
+			if m.At.After(cleared[m.Key].At) {
+				cleared[m.Key] = m
 			}
 		}
 	}
+	return cleared
+}
 
+// listStrikes returns the highest mark of each target since it was last cleared. The responses that the
+// process own is reading are no strikes for itself.
+func (b board) listStrikes(own string) map[uint64]mark {
+	cleared := b.listCleared()
 	strikes := map[uint64]mark{}
 	for id, s := range b {
 		for _, m := range s.Reading {
-			if id != own && m.At.After(clearedAt[m.Key]) && m.Strikes > strikes[m.Key].Strikes {
+			if id != own && m.At.After(cleared[m.Key].At) && m.Strikes > strikes[m.Key].Strikes {
 				strikes[m.Key] = m
 			}
 		}
@@ -101,15 +104,38 @@ func (b board) listStrikes(own string) map[uint64]mark {
 	return strikes
 }
 
-// listCrashes returns when the earlier processes of a node that have not stopped were last heard of, in order.
-func (b board) listCrashes(own string, now time.Time) (times []time.Time) {
+// listCrashes returns the sheets of the earlier processes of a node that have not stopped, in the order in which
+// they were last heard of.
+func (b board) listCrashes(own string, now time.Time) (crashes []sheet) {
 	for id, s := range b {
 		hasCrashed := id != own && s.Node == b[own].Node && !s.HasStopped
 		if hasCrashed && now.Sub(s.ChangedAt) < sheetLifetime {
-			times = append(times, s.ChangedAt)
+			crashes = append(crashes, s)
 		}
 	}
 
-	slices.SortFunc(times, time.Time.Compare)
-	return times
+	slices.SortFunc(crashes, func(a, b sheet) int { return a.ChangedAt.Compare(b.ChangedAt) })
+	return crashes
+}
+
+// findRetry returns until when the target of m is set aside. m has at least maxStrikes.
+//
+// A slow response is read most of the time, so any loop of crashes soon hits it twice. If the node of the process
+// own has several crashes that no target explains, it therefore skips only one scrape.
+func (b board) findRetry(m mark, interval time.Duration, own string, now time.Time) time.Time {
+	cleared := b.listCleared()
+	isSuspect := func(read mark) bool { return read.At.After(cleared[read.Key].At) || cleared[read.Key].IsRelease }
+
+	unexplained := 0
+	for _, s := range b.listCrashes(own, now) {
+		if m.At.Sub(s.ChangedAt) < doubtPeriod && !slices.ContainsFunc(s.Reading, isSuspect) {
+			unexplained++
+		}
+	}
+
+	pause := backoff.Delay(minBackoff, maxBackoff, m.Strikes-maxStrikes)
+	if unexplained >= minCrashes {
+		pause = min(pause, interval*3/2) // ends between two slots
+	}
+	return m.At.Add(pause)
 }

@@ -69,7 +69,8 @@ type copier struct {
 // damaged file counts as empty.
 func Open(cfg Config) *Quarantine {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	if cfg.Ask == nil {
+	isClustered := cfg.Ask != nil
+	if !isClustered {
 		cfg.LastDeath = func() time.Time { return time.Time{} }
 		cfg.WatchPeers = func() ([]string, <-chan struct{}) { return nil, nil }
 	}
@@ -89,6 +90,10 @@ func Open(cfg Config) *Quarantine {
 	var saved savedState
 	if data, err := atomicfile.Read(cfg.FS, cfg.Path); err == nil {
 		_ = json.Unmarshal(data, &saved)
+	}
+
+	if isClustered && saved.Process == "" {
+		q.emptyAt = time.Now()
 	}
 
 	// The crash has no time of its own. The node's name may have changed with its pod.
@@ -124,7 +129,12 @@ func (q *Quarantine) Run(ctx context.Context) {
 func (q *Quarantine) refresh(ctx context.Context) {
 	var known []string
 	for ctx.Err() == nil {
-		names, changed := q.listKeepers()
+		peers, changed := q.cfg.WatchPeers()
+		q.mu.Lock()
+		q.isClusterSmall = len(peers) <= keepers
+		q.mu.Unlock()
+
+		names := selectKeepers(peers)
 		isActive := q.IsActive(false)
 		if isActive || !slices.Equal(names, known) {
 			q.wakeCopiers()
@@ -196,11 +206,8 @@ func (q *Quarantine) writeFile(_ context.Context, b board) {
 	}
 }
 
-// listKeepers returns the first peers by name.
-func (q *Quarantine) listKeepers() ([]string, <-chan struct{}) {
-	peers, changed := q.cfg.WatchPeers()
-	return peers[:min(len(peers), keepers)], changed
-}
+// selectKeepers returns the first of the sorted peers.
+func selectKeepers(peers []string) []string { return peers[:min(len(peers), keepers)] }
 
 // exchangeBoards sends b to the keepers, and merges their responses.
 func (q *Quarantine) exchangeBoards(ctx context.Context, b board) {
@@ -208,11 +215,12 @@ func (q *Quarantine) exchangeBoards(ctx context.Context, b board) {
 	defer cancel()
 
 	request := encode(b.selectMarked(func(id string, _ sheet) bool { return id == q.id }))
-	names, _ := q.listKeepers()
+	names, _ := q.cfg.WatchPeers()
 
-	// Any peer may be the target's next owner, and must not even send a request. Such marks are rare.
-	if slices.ContainsFunc(b[q.id].Reading, func(m mark) bool { return m.Strikes >= maxStrikes }) {
-		names, _ = q.cfg.WatchPeers()
+	// Any peer may be the next owner of a target that is set aside, and must not even send a request.
+	// Such marks are rare.
+	if !slices.ContainsFunc(b[q.id].Reading, func(m mark) bool { return m.Strikes >= maxStrikes }) {
+		names = selectKeepers(names)
 	}
 
 	var wg sync.WaitGroup

@@ -22,5 +22,6 @@
 // Invariant: a failure of the disk or of a keeper delays a scrape by at most announceTimeout.
 //
 // Limitations: a target that ends a process only at some scrapes, or after its scrape, is not found.
-// If all processes die together and lose their disks, the search starts again.
+// If all processes die together and lose their disks, the search starts again; a small cluster
+// therefore also watches after a start with an empty disk.
 package quarantine

@@ -42,7 +42,10 @@ type Quarantine struct {
 	board       board
 	strikes     map[uint64]mark      // of board
 	crashedAt   time.Time            // of the previous process of this node
+	emptyAt     time.Time            // when this process has started in a cluster without a file
 	reportUntil map[uint64]time.Time // for the targets that this node has skipped, unless it skips them again
+
+	isClusterSmall bool // all peers are keepers
 }
 
 // IsActive reports whether a target needs Check. isNew means that this process has not just read a
@@ -57,9 +60,11 @@ func (q *Quarantine) IsActive(isNew bool) bool {
 	return len(q.strikes) > 0 || (isNew && q.isWatchingLocked())
 }
 
-// isWatchingLocked reports whether a process has died recently. The caller must hold mu.
+// isWatchingLocked reports whether a process may have died recently. The caller must hold mu.
 func (q *Quarantine) isWatchingLocked() bool {
-	return time.Since(q.crashedAt) < watchPeriod || time.Since(q.cfg.LastDeath()) < watchPeriod
+	// Two targets can end all nodes of a small cluster, and without disks nobody remembers that.
+	mayHaveForgotten := q.isClusterSmall && time.Since(q.emptyAt) < watchPeriod
+	return mayHaveForgotten || time.Since(q.crashedAt) < watchPeriod || time.Since(q.cfg.LastDeath()) < watchPeriod
 }
 
 // errSetAside is the reason why a target with maxStrikes is not scraped.
@@ -98,17 +103,24 @@ func (q *Quarantine) findStrikes(t Target) (mark, error) {
 	defer q.mu.Unlock()
 
 	m := q.strikes[t.Key]
-	if time.Now().After(m.retryAt()) {
+	if m.Strikes < maxStrikes {
+		return m, nil
+	}
+
+	now := time.Now()
+	retryAt := q.board.findRetry(m, t.Interval, q.id, now)
+	if now.After(retryAt) {
+		delete(q.reportUntil, t.Key)
 		return m, nil
 	}
 
 	if _, isKnown := q.reportUntil[t.Key]; !isKnown {
-		q.cfg.Log.Warn("a target is set aside", "target", t.Name, "until", m.retryAt(), "reason", errSetAside)
+		q.cfg.Log.Warn("a target is set aside", "target", t.Name, "until", retryAt, "reason", errSetAside)
 	}
 
 	// The report ends if the target is changed, removed, or moves to another node.
-	q.reportUntil[t.Key] = time.Now().Add(2 * t.Interval)
-	return mark{}, fmt.Errorf("set aside until %s UTC: %w", m.retryAt().UTC().Format(time.TimeOnly), errSetAside)
+	q.reportUntil[t.Key] = now.Add(2 * t.Interval)
+	return mark{}, fmt.Errorf("set aside until %s UTC: %w", retryAt.UTC().Format(time.TimeOnly), errSetAside)
 }
 
 // A Watch covers one response. If it is nil, the response is not watched.
@@ -192,7 +204,7 @@ func stampAfter(t time.Time) time.Time {
 func (s *sheet) clear(m mark) {
 	isReplaced := func(other mark) bool { return other.Key == m.Key || time.Since(other.At) > markLifetime }
 	kept := slices.DeleteFunc(slices.Clone(s.Cleared), isReplaced)
-	s.Cleared = append(kept, mark{Target: Target{Key: m.Key}, At: stampAfter(m.At)})
+	s.Cleared = append(kept, mark{Target: Target{Key: m.Key}, At: stampAfter(m.At), IsRelease: m.IsRelease})
 }
 
 // edit changes the sheet of this process, and returns its new version.
@@ -228,6 +240,7 @@ func (q *Quarantine) Release(text string) []string {
 	version := q.edit(func(s *sheet) {
 		for _, m := range q.strikes {
 			if m.Strikes >= maxStrikes && strings.Contains(m.Name, text) {
+				m.IsRelease = true
 				s.clear(m)
 				names = append(names, m.Name)
 			}
@@ -246,16 +259,16 @@ func (q *Quarantine) Conditions() (list []condition.Condition) {
 
 	now := time.Now()
 	for _, key := range slices.Sorted(maps.Keys(q.reportUntil)) {
-		if m := q.strikes[key]; now.Before(m.retryAt()) && now.Before(q.reportUntil[key]) {
+		if m := q.strikes[key]; m.Strikes >= maxStrikes && now.Before(q.reportUntil[key]) {
 			detail := fmt.Sprintf("the target %s is set aside: %s", m.Name, errSetAside)
 			list = append(list, condition.Condition{Code: condition.TargetSetAside, Endpoint: m.Name, Since: m.At, Detail: detail})
 		}
 	}
 
 	crashes := q.board.listCrashes(q.id, now)
-	if n := len(crashes); n >= minCrashes && now.Sub(crashes[n-1]) < watchPeriod {
+	if n := len(crashes); n >= minCrashes && now.Sub(crashes[n-1].ChangedAt) < watchPeriod {
 		const detail = "the process keeps crashing or being killed: see the log of the previous one, and its memory limit"
-		list = append(list, condition.Condition{Code: condition.CrashLoop, Since: crashes[0], Detail: detail})
+		list = append(list, condition.Condition{Code: condition.CrashLoop, Since: crashes[0].ChangedAt, Detail: detail})
 	}
 	return list
 }

@@ -66,7 +66,7 @@ func TestReportEndsWhenTheTargetIsChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := Open(Config{FS: vfs.NewMem()})
 		target := Target{Key: 1, Interval: interval}
-		q.mergeLocked(board{"dead": {Node: "b", ChangedAt: time.Now(), Reading: []mark{{target, maxStrikes, time.Now()}}}})
+		q.mergeLocked(board{"dead": {Node: "b", ChangedAt: time.Now(), Reading: []mark{{Target: target, Strikes: maxStrikes, At: time.Now()}}}})
 
 		if _, err := q.Check(target, false); err == nil || len(q.Conditions()) != 1 {
 			t.Errorf("got %v and %v", err, q.Conditions())
@@ -124,6 +124,20 @@ func TestAnyNodeReleasesATarget(t *testing.T) {
 				t.Error("the target is not scraped")
 			}
 		})
+	})
+}
+
+func TestReleasedTargetThatIsStillDeadlyEndsThreeMoreProcesses(t *testing.T) {
+	inWorld(t, 1, 1, func(w *world) {
+		w.restarts = func(int) time.Duration { return time.Second }
+		w.addTarget(true)
+		time.Sleep(time.Minute)
+		w.findProcess("node-0").Release("target-60")
+		time.Sleep(minBackoff)
+
+		if deaths := w.countDeaths(); deaths < 5 || deaths > 6 {
+			t.Errorf("%d deaths", deaths)
+		}
 	})
 }
 

@@ -86,7 +86,9 @@ func inWorld(t *testing.T, seed uint64, nodes int, f func(w *world)) {
 		defer cancel()
 
 		for i := range nodes {
-			w.start(fmt.Sprint("node-", i), vfs.NewMem(), 0)
+			disk := vfs.NewMem()
+			_ = atomicfile.Write(disk, "quarantine.json", []byte(`{"process":"stopped"}`)) // memory has no faults
+			w.start(fmt.Sprint("node-", i), disk, 0)
 		}
 		for range 60 {
 			w.addTarget(false)

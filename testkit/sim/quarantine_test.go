@@ -30,6 +30,7 @@ type supervisedWorld struct {
 	mu sync.Mutex // guards the rest; the test holds it except during advance
 	*World
 	processes map[*Node]*process
+	slow      int            // this many of the last targets take most of their interval
 	deadly    int            // this many of the first targets end their reader
 	skipped   []int          // scrapes of each target, because of the quarantine
 	crashes   map[string]int // by host
@@ -76,7 +77,9 @@ func playSupervised(t *testing.T, seed uint64, nodes int, play func(w *supervise
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for i := range nodes {
-			w.startProcess(nodeName(i), vfs.NewMem())
+			disk := vfs.NewMem()
+			_ = atomicfile.Write(disk, strikesFile, []byte(`{"process":"stopped"}`)) // memory has no faults
+			w.startProcess(nodeName(i), disk)
 		}
 		w.advance(2 * cfg.Interval)
 		failure = play(w)
@@ -176,7 +179,10 @@ func (w *supervisedWorld) startScrape(n *Node, d schedule.Due) {
 	isDeadly := i < w.deadly
 
 	readTime := 5 * time.Millisecond
-	if isDeadly || i%10 == 0 {
+	switch {
+	case i >= w.cfg.Keys-w.slow:
+		readTime = w.cfg.Interval * 2 / 3
+	case isDeadly || i%10 == 0:
 		readTime = 300 * time.Millisecond
 	}
 
@@ -210,7 +216,7 @@ func TestDeadlyTargetsEndThreeProcessesEach(t *testing.T) {
 	playSeeds(t, budget{seeds: 16, divisor: 4}, func(seed uint64) string {
 		return playSupervised(t, seed, []int{3, 10}[seed%2], func(w *supervisedWorld) string {
 			w.deadly = 1 + int(seed/2%2)
-			w.wipes = seed/4%2 == 1 && (w.deadly == 1 || len(w.nodes) > 3) // else all nodes may die together
+			w.wipes = seed/4%2 == 1
 			began := w.Now()
 			w.advance(4*time.Minute + w.cfg.Interval)
 
@@ -263,6 +269,49 @@ func TestCrashesForOtherReasonsSetNoTargetAside(t *testing.T) {
 
 			if skips := slices.Max(w.skipped); skips > 2 {
 				return fmt.Sprintf("after %d deaths, a target has missed %d scrapes", w.deaths, skips)
+			}
+			return ""
+		})
+	})
+}
+
+// Two deadly targets often end all three nodes before the first is back.
+func TestClusterThatLosesAllItsDisksFindsDeadlyTargets(t *testing.T) {
+	playSeeds(t, budget{seeds: 10, divisor: 4}, func(seed uint64) string {
+		return playSupervised(t, seed, 3, func(w *supervisedWorld) string {
+			w.deadly = 2
+			w.wipes = true
+			w.restarts = func(int) time.Duration { return 10 * time.Second }
+			w.advance(5 * time.Minute)
+
+			deaths := w.deaths
+			w.advance(time.Minute)
+			if deaths > 9 || w.deaths > deaths+w.deadly { // the first three are forgotten
+				return fmt.Sprintf("%d deaths, and %d a minute later", deaths, w.deaths)
+			}
+			return ""
+		})
+	})
+}
+
+// Most crashes of a fast loop hit a slow response. In a slower loop it may be hit by nearly all of them, and
+// cannot be told from a deadly one.
+func TestSlowTargetIsScrapedSoonAfterAFastLoopOfCrashes(t *testing.T) {
+	playSeeds(t, budget{seeds: 10, divisor: 4}, func(seed uint64) string {
+		return playSupervised(t, seed, []int{1, 3}[seed%2], func(w *supervisedWorld) string {
+			w.slow = 3
+			w.restarts = func(int) time.Duration { return time.Second }
+			for range 20 * len(w.nodes) {
+				w.advance(time.Duration(2+w.rnd.IntN(15/len(w.processes))) * time.Second)
+				w.crash(w.Node(nodeName(w.rnd.IntN(len(w.processes)))), (*Node).Kill)
+				w.advance(1500 * time.Millisecond)
+			}
+
+			w.advance(time.Minute)
+			before := slices.Clone(w.skipped)
+			w.advance(2 * w.cfg.Interval)
+			if !slices.Equal(before, w.skipped) {
+				return fmt.Sprintf("a minute after the last crash, a target is still set aside; skips: %v", w.skipped[57:])
 			}
 			return ""
 		})
