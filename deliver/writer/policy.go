@@ -151,7 +151,7 @@ type itemFacts struct {
 // mayBeAtFault reports whether only a trial can show that the request is the cause of its failure.
 func (f itemFacts) mayBeAtFault() bool {
 	a := f.response
-	dependsOnContent := a.Broken || (a.Tries > 0 && !a.Throttled)
+	dependsOnContent := a.Broken || a.Tries > 0
 
 	// Only the quarantine ends the retries of a request that has no limit on them.
 	needsTrial := f.blocksOthers || (a.Tries == 0 && f.failing >= outageGrace)
@@ -168,7 +168,7 @@ func (f itemFacts) shouldQuarantine() bool {
 		return !f.isStrict
 	case a.Throttled:
 		mayExceedBurst := f.items == 1 && a.Size > largeItem
-		return mayExceedBurst && a.Tries == 0 && f.retries >= throttledRetries
+		return mayExceedBurst && f.retries >= throttledRetries
 	case !f.mayBeAtFault():
 		return false
 	case f.isKnownToFail:

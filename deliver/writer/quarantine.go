@@ -121,10 +121,11 @@ func (qs *queueSet) postQuarantined(ctx context.Context, recs []queue.Record, tr
 
 		isDivisible := recs[0].Items > 1
 		mayExceedBurst := a.Throttled && a.Size > largeItem
+		isHopeless := qs.isHopeless(a, recs[0].Items, age)
 		switch {
-		case a.Tries == 0 && qs.isHopeless(a, age):
+		case a.Tries == 0 && isHopeless:
 			return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.TooOldReason, Text: a.Text, Failure: a.Failure}
-		case qs.isOversize(recs, try, a), qs.isHopeless(a, age):
+		case qs.isOversize(recs, try, a), isHopeless:
 			a.Outcome = deliver.Rejected
 			return a
 		case mayExceedBurst && isDivisible && a.Size > maxBurstSafe:
@@ -153,16 +154,20 @@ func (qs *queueSet) postQuarantined(ctx context.Context, recs []queue.Record, tr
 // maxBurstSafe is a size of requests that the default burst sizes of Loki and Mimir allow.
 const maxBurstSafe = 1 << 20
 
-// isHopeless reports whether a quarantined record of that age is dropped after the response a.
-func (qs *queueSet) isHopeless(a deliver.Answer, age time.Duration) bool {
+// isHopeless reports whether a quarantined record of that many items and that age is dropped after the
+// response a.
+func (qs *queueSet) isHopeless(a deliver.Answer, items uint32, age time.Duration) bool {
 	if a.Tries > 0 {
 		// Records do not store their attempts, so a limit on these becomes the time that they would take.
 		return age >= qs.sumBackoffs(a.Tries)
 	}
 
+	// A rate limit only delays, except for an item that it can never admit.
+	exceedsBurst := a.Throttled && a.Size > maxBurstSafe && items == 1
+	isOfItem := isRetried(a) && (a.Broken || a.Outcome == deliver.Refused || exceedsBurst)
+
 	// Age alone is no reason to drop a record, because all records fail during an outage.
 	hasOldLogin := a.Outcome == deliver.Barred && qs.protocol.MaxDeniedAge > 0
-	isOfItem := isRetried(a) && !a.Unheard && a.Outcome != deliver.Barred
 	isReceiverUp := time.Since(qs.route.loadAccepted().start) <= age
 	return age > QuarantineRetention && (hasOldLogin || (isOfItem && isReceiverUp))
 }

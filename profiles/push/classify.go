@@ -13,8 +13,8 @@ const ingest422Retries = 10
 // classifyReply returns the outcome of a reply, and the number of such replies after which the
 // profile is dropped (0: never). It is the entire retry policy.
 //
-// A status about the sender or the address, or from a gateway without a backend, is unrelated to
-// the profile. Other server errors may be caused by the profile.
+// A rate limit, a timeout, and a status about the sender or the address or from a gateway without a
+// backend, are unrelated to the profile. Other server errors may be caused by the profile.
 func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries int) {
 	o = r.Outcome()
 	if r.Status/100 == 4 && deliver.FindLimitScope(r.Text) == deliver.SeriesLimit {
@@ -26,8 +26,8 @@ func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, 
 		if !e.Retry429 {
 			return deliver.Rejected, 0
 		}
-		return deliver.Failed, e.MaxRetries
-	case http.StatusConflict, http.StatusRequestTimeout:
+		return deliver.Failed, 0
+	case http.StatusConflict:
 		return deliver.Failed, e.MaxRetries
 	case http.StatusUnprocessableEntity:
 		if kind == kindIngest {

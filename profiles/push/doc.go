@@ -12,8 +12,8 @@
 // profiles stay in order; a lane has one request in flight at a time.
 //
 // The response determines the outcome (see classifyReply). If there is no response, or the error
-// concerns the route or the credentials, profiles wait on disk indefinitely. If the profile may
-// have caused the error, it is dropped after max_backoff_retries.
+// concerns the route, the credentials or a rate limit, profiles wait on disk indefinitely. If the
+// profile may have caused the error, it is dropped after max_backoff_retries.
 //
 // Profiles are delivered at least once: requests that were in flight when the process was killed,
 // or were acknowledged in the second before, are resent. A resent profile is byte-identical,
