@@ -31,10 +31,23 @@ import (
 // Kafka returns the factory of an exporter for Kafka. The Collector's own drops data after a failed
 // login, and writes a part of a request before it notices a missing topic or an oversized record.
 func Kafka() component.Factory {
-	return runner.PosterFactory{Factory: kafkaexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (runner.Poster, error) {
+	create := func(set exporter.Settings, c component.Config) (runner.Poster, error) {
 		e := &kafkaExporter{reporter: newReporter(set, wire.Signals[:]...), cfg: c.(*kafkaexporter.Config)}
 		return e, kgo.ValidateOpts(e.buildOptions()...)
-	}}
+	}
+	return runner.PosterFactory{Factory: kafkaFactory{kafkaexporter.NewFactory()}, Create: create}
+}
+
+// A kafkaFactory has the defaults of Kafka's own client. With the Collector's, the crash of a broker loses
+// acknowledged records, and a broker that waits for a replica gets them twice.
+type kafkaFactory struct{ exporter.Factory }
+
+// CreateDefaultConfig implements component.Factory.
+func (f kafkaFactory) CreateDefaultConfig() component.Config {
+	cfg := f.Factory.CreateDefaultConfig().(*kafkaexporter.Config)
+	cfg.Producer.RequiredAcks = configkafka.WaitForAll
+	cfg.TimeoutSettings.Timeout = 30 * time.Second
+	return cfg
 }
 
 type kafkaExporter struct {
@@ -67,6 +80,9 @@ func (e *kafkaExporter) buildOptions() []kgo.Opt {
 		kgo.RecordPartitioner(choosePartitioner(e.cfg.RecordPartitioner)), kgo.ConnIdleTimeout(e.cfg.ClientConfig.ConnIdleTimeout),
 		kgo.MetadataMinAge(time.Second), kgo.MetadataMaxAge(cmp.Or(e.cfg.ClientConfig.Metadata.RefreshInterval, 10*time.Minute)),
 	}
+
+	// The client repeats a request after its own timeout, which must therefore not be the shorter one.
+	options = append(options, kgo.ProduceRequestTimeout(max(e.cfg.TimeoutSettings.Timeout, unsetTimeout)))
 
 	switch p.RequiredAcks {
 	case configkafka.WaitForLocal:

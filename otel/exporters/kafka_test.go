@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/collector/client"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
@@ -89,6 +91,27 @@ func TestKeyOfAResourceIsThatOfReleasedBuilds(t *testing.T) {
 	key := b.Connect(kgo.ConsumeTopics("otlp_logs")).PollFetches(t.Context()).Records()[0].Key
 	if got, want := fmt.Sprintf("%x", key), "d06484fab6c2a55995d3e8a4cb279956"; got != want {
 		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
+func TestDefaultsWaitForAllReplicasAndForASlowBroker(t *testing.T) {
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs"))
+	requests := make(chan kmsg.ProduceRequest, 1)
+	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.DropControl()
+		requests <- *r.(*kmsg.ProduceRequest)
+		return nil, nil, false
+	})
+
+	p := startPoster(t, Kafka(), map[string]any{"brokers": b.Address})
+	if r := postLogs(t, p, newLogs("", "1")); r.Outcome != deliver.Taken {
+		t.Fatalf("got %+v", r)
+	}
+
+	r := <-requests
+	timeout := p.(*kafkaExporter).cfg.TimeoutSettings.Timeout
+	if r.Acks != -1 || timeout != 30*time.Second || int64(r.TimeoutMillis) < timeout.Milliseconds() {
+		t.Errorf("acks are %d, the timeout is %s, and that of the client %d ms", r.Acks, timeout, r.TimeoutMillis)
 	}
 }
 

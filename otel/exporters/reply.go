@@ -64,8 +64,10 @@ func newReply(outcome deliver.Outcome, code string, err error) otel.Reply {
 	return otel.Reply{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}
 }
 
-// withAttemptTimeout returns a context with the timeout of one attempt. A zero timeout means a
-// minute.
+// unsetTimeout replaces a timeout of zero.
+const unsetTimeout = time.Minute
+
+// withAttemptTimeout returns a context with the timeout of one attempt.
 func withAttemptTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
+	return context.WithTimeout(ctx, cmp.Or(timeout, unsetTimeout))
 }
