@@ -115,9 +115,9 @@ type Settings struct {
 	HTTP     *httpsend.Config // nil: the Protocol has a client of its own
 	Order    order.Policy
 
-	// StoresRepeats is true if the receiver would store a repeated item twice. A slow request is then not
-	// repeated before its timeout.
-	StoresRepeats bool
+	// IsIdempotent is true if the protocol makes every receiver store a repeated item once. Only then is a
+	// slow request repeated before its timeout.
+	IsIdempotent bool
 
 	// BatchWait is the longest time for which the records of a tenant wait for a full request.
 	BatchWait time.Duration

@@ -164,7 +164,7 @@ func (f *fleet) start(name string, disk *vfs.Mem) *node {
 			Place: deliver.Place{Name: "out", URL: c.url, MaxBytes: c.maxBytes}, HTTP: &httpsend.Config{URL: c.url},
 			Delivery: deliver.Settings{Capacity: 100, MaxItems: 20, MinBackoff: 50 * time.Millisecond, MaxBackoff: f.maxBackoff},
 			Order:    order.ForSamples(time.Hour), Destination: HashDestination(c.url, nil),
-			Account: account.DescribeURL("url", c.url),
+			Account: account.DescribeURL("url", c.url), IsIdempotent: true,
 		}
 	}
 	n.Set = NewSet(Config{Dir: "data", FS: disk, Items: "samples", Drain: 30 * time.Second, Cluster: f.connect(n)}, settingsOf,

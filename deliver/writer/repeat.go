@@ -21,15 +21,14 @@ const (
 )
 
 // postOrRepeat sends recs, and does so again if the request takes far longer than usual. Ordered data would
-// otherwise wait behind it until the timeout. Most receivers ignore a second item with the same labels and time.
+// otherwise wait behind it until the timeout, as it does without Settings.IsIdempotent.
 //
 // start is that of the last request. Otherwise a hang would count as the usual latency, and delay the next repeat.
 func (s queueSender) postOrRepeat(ctx context.Context, recs []queue.Record, try deliver.Try) (a deliver.Answer, start time.Time) {
 	start = time.Now()
 	route := &s.set.route
 	usual := route.loadAccepted()
-	wouldDuplicate := s.set.queue.Unordered || s.set.settings.Load().StoresRepeats
-	if wouldDuplicate || try.Before > 0 || usual.start.IsZero() {
+	if !s.set.settings.Load().IsIdempotent || try.Before > 0 || usual.start.IsZero() {
 		return s.Signal.Post(ctx, recs, try), start
 	}
 

@@ -2,7 +2,6 @@ package push
 
 import (
 	"context"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -65,8 +64,6 @@ func buildSettings(c Endpoint) writer.Settings {
 		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 		Account:     append(account.DescribeHTTP(c.URL, c.Headers, c.HTTP), tenant),
-
-		StoresRepeats: strings.Contains(c.URL, "/insert/loki/"), // the route of VictoriaLogs
 	}
 }
 

@@ -106,6 +106,8 @@ func buildSettings(c Endpoint) writer.Settings {
 		Order:       order.ForSamples(c.Window),
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 		Account:     c.describeAccount(),
+
+		IsIdempotent: true, // a series has one value at a time
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/testkit/receivers"
 	"github.com/divvy-collector/divvy/testkit/testenv"
 )
@@ -57,6 +58,52 @@ func TestFailureDelaysOtherDataByTenSecondsAtMost(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { c.check(t) })
 		})
 	}
+}
+
+func TestSlowResponseRepeatsOnlyRemoteWrite(t *testing.T) {
+	for _, s := range signals {
+		synctest.Test(t, func(t *testing.T) {
+			r := newReceiver(fault{}, 50*time.Millisecond, s.isStrict)
+			write := s.start(t, r)
+
+			write([]item{{target: "a", name: "up", time: time.Now().UnixMilli()}})
+			time.Sleep(interval)
+
+			r.respondLate(9 * time.Second)
+			write([]item{{target: "a", name: "up", time: time.Now().UnixMilli()}})
+			time.Sleep(time.Minute)
+
+			isRemoteWrite := s.version > 0
+			if n := r.countRequests(); n == 0 || (n > 1) != isRemoteWrite {
+				t.Errorf("%s: %d requests for one item", s.name, n)
+			}
+		})
+	}
+}
+
+func TestRateLimitOfOverADayLosesNothing(t *testing.T) {
+	f := func(s signal, text string) {
+		synctest.Test(t, func(t *testing.T) {
+			r := newReceiver(fault{reply: receivers.Reply{Status: 429, Text: text, RetryAfter: time.Hour}}, 0, s.isStrict)
+			write := s.start(t, r)
+			r.beginIncident()
+
+			limited := []item{{target: "a", name: failingName, time: time.Now().UnixMilli()}}
+			write(limited)
+			time.Sleep(time.Minute)
+			write([]item{{target: "b", name: "up", time: time.Now().UnixMilli()}})
+			time.Sleep(writer.QuarantineRetention + 2*time.Hour)
+
+			r.setFailing(func(item) bool { return false })
+			time.Sleep(2 * time.Hour)
+			if missing, _ := r.measure(limited); missing > 0 {
+				t.Errorf("%s, %q: the item is lost", s.name, text)
+			}
+		})
+	}
+
+	f(profileSignal, "push rate limit exceeded")
+	f(records, "Per stream rate limit exceeded")
 }
 
 // explainAbsence returns why a signal has no fault of a kind, or "".
@@ -179,11 +226,17 @@ func (c incident) check(t *testing.T) {
 	if c.shape == tenant {
 		usualAge += c.signal.tenantWait
 	}
-	time.Sleep(maxDelay + usualAge)
+
+	// A repeat before the timeout could double the items.
+	allowedDelay := maxDelay
+	if c.fault.kind == lostRequest && c.signal.hangWait > 0 {
+		allowedDelay = c.signal.hangWait + 2*c.latency
+	}
+	time.Sleep(allowedDelay + usualAge)
 
 	missing, age := r.measure(healthy)
 	requests, maxRequests := r.countRequests(), c.findMaxRequests(batches)
-	if missing > 0 || age > usualAge+maxDelay || requests > maxRequests {
+	if missing > 0 || age > usualAge+allowedDelay || requests > maxRequests {
 		t.Errorf("%d of %d healthy items are missing, the others were up to %s old; %d requests, want at most %d",
 			missing, len(healthy), age, requests, maxRequests)
 	}

@@ -147,7 +147,8 @@ type receiver struct {
 	mu        sync.Mutex
 	isFailing func(item) bool
 	isDown    bool
-	requests  int // since the incident began
+	lateBy    time.Duration // of the next response
+	requests  int           // since the incident began
 	storedAt  map[item]time.Time
 	newest    map[item]int64 // by item without its time
 }
@@ -182,11 +183,30 @@ func (r *receiver) beginOutage() {
 	r.isDown = true
 }
 
+// respondLate delays the response to the next request, whose items are stored, and resets the requests.
+func (r *receiver) respondLate(delay time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.lateBy = delay
+	r.requests = 0
+}
+
+func (r *receiver) takeDelay() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	delay := r.lateBy
+	r.lateBy = 0
+	return delay
+}
+
 // write handles a request.
 func (r *receiver) write(ctx context.Context, items []item) receivers.Reply {
 	backoff.Sleep(ctx, r.latency)
 
 	reply := r.store(items)
+	backoff.Sleep(ctx, r.takeDelay())
 	if r.fault.hangs && reply.Status == r.fault.reply.Status {
 		backoff.Sleep(ctx, time.Minute)
 	}

@@ -42,6 +42,7 @@ type signal struct {
 	isSearched    bool // a request with a failing item is divided; otherwise it fails as a whole
 	healthySeries int  // of a target
 	tenantWait    time.Duration
+	hangWait      time.Duration // the timeout and backoff of a hanging request, if later data must not pass it
 
 	start         func(*testing.T, *receiver) (write func([]item))
 	countRequests func(items int) int // for one call of write, without an incident
@@ -64,6 +65,7 @@ var (
 	profileSignal = signal{
 		name:          "profiles",
 		healthySeries: 10,
+		hangWait:      10*time.Second + 500*time.Millisecond,
 		start:         startProfiles,
 		countRequests: func(items int) int { return items },
 	}
@@ -210,8 +212,14 @@ func newOTLPSignal(kind wire.Signal, encode func([]item) ([]byte, error)) signal
 		}
 	}
 
+	var hangWait time.Duration
+	if kind == wire.Metrics {
+		hangWait = 30*time.Second + 5*time.Second
+	}
+
 	return signal{
 		name:          "otlp " + kind.String(),
+		hangWait:      hangWait,
 		isStrict:      kind == wire.Metrics,
 		healthySeries: 10,
 		start:         start,
