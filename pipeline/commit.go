@@ -38,14 +38,13 @@ func (p *Pipeline) commit(s *stage) {
 	p.propagator.markHealth(s.tree)
 	s.tree.recordCutOffs(time.Now())
 
-	p.runner.startComponents(s.tree, true)
-	p.runner.stopRemoved(old, s.tree)
+	p.runner.replaceComponents(old, s.tree)
 	p.store.updateArchive(time.Now())
 	p.saveLoops(s.tree)
 
 	// A removed component may still log while it stops.
 	p.cfg.Secrets.Retain(func(id string) bool { return s.tree.byID(id) != nil || old.byID(id) != nil })
-	p.runner.startComponents(s.tree, false)
+	p.runner.startComponents(s.tree, (*node).isComponent)
 }
 
 // notifyInserted notifies the new components of a staged tree that get data from running ones,

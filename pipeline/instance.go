@@ -49,6 +49,9 @@ type instance struct {
 	// Pipeline.loadLock guards it.
 	hasReachedWriter bool
 
+	// hasSuccessor is true if a renamed component waits for its directory.
+	hasSuccessor atomic.Bool
+
 	// isUnconnected is true if it forwards to no component, and has never reached a writer.
 	isUnconnected atomic.Bool
 

@@ -122,7 +122,6 @@ func New(cfg Config) *Pipeline {
 	p.metrics = newMetrics(cfg.Env.Registry, p.store, cfg.Memory)
 	p.evaluator = evaluator{store: p.store, secrets: cfg.Secrets, tracker: cfg.Secrets.NewTracker()}
 	p.starts = &startTracker{store: p.store}
-	p.runner = newRunner(p.starts)
 
 	p.host = &instanceHost{
 		env:         cfg.Env,
@@ -135,6 +134,7 @@ func New(cfg Config) *Pipeline {
 		changes:     p.changes,
 		loadLock:    p.loadLock,
 	}
+	p.runner = newRunner(p.host, p.starts, cfg.Kinds)
 	p.propagator = &propagator{
 		store:     p.store,
 		changes:   p.changes,

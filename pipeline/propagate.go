@@ -206,6 +206,9 @@ func (pr *propagator) buildAndStart(n *node, args any) (built bool, err error) {
 	}
 
 	pr.store.clearPending(n)
+	if n.storesData() {
+		pr.runner.replaceComponents(nil, pr.store.currentTree())
+	}
 	pr.runner.startInstance(n.inst)
 	return true, nil
 }

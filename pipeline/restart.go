@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/succession"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -40,7 +41,8 @@ type panicRecord struct {
 
 func (i *instance) newGeneration() *generation {
 	log := i.host.env.Log.With("component", i.id)
-	ctx, cancel := context.WithCancel(accounting.NewContext(context.Background(), i.flow.Ledger()))
+	ctx := succession.NewContext(context.Background(), i.hasSuccessor.Load)
+	ctx, cancel := context.WithCancel(accounting.NewContext(ctx, i.flow.Ledger()))
 	s := supervise.New(log, func(p *supervise.Panic, restart bool) {
 		i.recordPanic(p)
 		if restart {

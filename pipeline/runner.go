@@ -6,6 +6,10 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/pipeline/cleanup"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/rename"
 )
 
 // stopGracePeriod is how long a load waits for removed components to exit before it starts new
@@ -27,15 +31,23 @@ var errAlreadyRun = errors.New("the pipeline has been run already")
 // A runner starts and stops instances in an order that preserves in-flight data, and waits for
 // their goroutines. Pipeline.loadLock guards it.
 type runner struct {
-	starts *startTracker
+	host     *instanceHost
+	starts   *startTracker
+	register *rename.Register
 
 	phase    phase
 	stopping map[string]*instance // removed components that may not have exited yet
 	runs     sync.WaitGroup       // goroutines that run instances
 }
 
-func newRunner(starts *startTracker) *runner {
-	return &runner{starts: starts, stopping: map[string]*instance{}}
+func newRunner(host *instanceHost, starts *startTracker, kinds []component.Kind) *runner {
+	listOnDisk := func() []string { return cleanup.ListComponents(host.env.Dir, kinds) }
+	return &runner{
+		host:     host,
+		starts:   starts,
+		register: rename.NewRegister(host.env.Dir, listOnDisk),
+		stopping: map[string]*instance{},
+	}
 }
 
 // start enters the running phase and starts the components of t, which may be nil.
@@ -46,31 +58,30 @@ func (r *runner) start(t *tree) error {
 
 	r.phase = running
 	if t != nil {
-		r.startComponents(t, true)
-		r.startComponents(t, false)
+		r.startComponents(t, func(n *node) bool { return len(t.dependants[n]) > 0 })
+		r.startComponents(t, (*node).isComponent)
 	}
 	return nil
 }
 
-// startComponents starts either the new components that have dependants or the remaining ones. A
+// startComponents starts the new components that shouldStart selects. A
 // component with dependants may already receive data, so it starts before removed components stop.
 // The others start afterwards, because they might use the same port or fetch the same data as a
 // removed component.
-func (r *runner) startComponents(t *tree, withDependants bool) {
+func (r *runner) startComponents(t *tree, shouldStart func(*node) bool) {
 	if r.phase != running {
 		return
 	}
 
 	r.starts.recordStart()
 	for _, n := range t.nodes {
-		hasDependants := len(t.dependants[n]) > 0
-		if n.inst != nil && hasDependants == withDependants {
+		if n.inst != nil && shouldStart(n) {
 			n.inst.start(&r.runs)
 		}
 	}
 }
 
-// startInstance starts a component that has been built outside a load.
+// startInstance starts one component. It may be called concurrently.
 func (r *runner) startInstance(i *instance) {
 	if r.phase == running {
 		i.start(&r.runs)
@@ -145,7 +156,7 @@ func (r *runner) shutdown(t *tree, timeout time.Duration) error {
 // them. At the deadline it cancels the rest without waiting, and returns the IDs of the nodes that
 // have not exited.
 //
-// Every node, selected or not, gets a goroutine that waits for the node's dependants. This
+// Every node but the remaining components waits for the node's dependants. This
 // preserves the order across modules, and lets independent components stop concurrently. All these
 // goroutines exit before stopAll returns.
 func stopAll(t *tree, shouldStop func(*node) bool, deadline <-chan time.Time) []string {
@@ -159,6 +170,10 @@ func stopAll(t *tree, shouldStop func(*node) bool, deadline <-chan time.Time) []
 	for _, n := range t.nodes {
 		wg.Go(func() {
 			defer close(ended[n.order])
+			if n.inst != nil && !shouldStop(n) {
+				return // it stays, and no longer sends to the removed components
+			}
+
 			for _, d := range t.dependants[n] {
 				<-ended[d.order]
 			}

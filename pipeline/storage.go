@@ -4,7 +4,6 @@ import (
 	"path/filepath"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
-	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 // StorageUsers has the IDs whose directories below Env.Dir are in use.
@@ -30,11 +29,7 @@ func (p *Pipeline) LockStorage(f func(StorageUsers)) {
 
 	users := StorageUsers{Checkouts: p.listCheckouts()}
 	for _, n := range t.listComponents() {
-		awaitsItems := n.Role == graph.Foreach && p.store.findMissingExport(n, false) != ""
-		awaitsModule := n.Role == graph.Custom && len(n.children) == 0
-		isIncomplete := awaitsItems || awaitsModule || n.pending != ""
-
-		if n.inst != nil || isIncomplete {
+		if n.inst != nil || p.store.isIncomplete(n) {
 			users.Components = append(users.Components, n.id)
 		} else {
 			users.Modules = append(users.Modules, n.id)

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -32,6 +33,9 @@ type DeliveryEngine interface {
 
 	// Health returns the engine's current error, or nil, and the time when that state began.
 	Health() (since time.Time, err error)
+
+	// MatchStored returns whether the engine may send the queues that another component has left in dir.
+	MatchStored(dir string) account.Match
 
 	Status() []deliver.Status
 	History(endpoint string) []status.Point

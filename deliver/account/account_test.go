@@ -188,3 +188,17 @@ func TestOutageIsNoFault(t *testing.T) {
 	f(deliver.Reply{Status: 404}, true, UnknownPath)
 	f(deliver.Reply{Status: 200, Text: "<html>"}, false, UnknownPath)
 }
+
+func TestFirstVersionOfStoredIsRead(t *testing.T) {
+	content, err := os.ReadFile("testdata/account.v1")
+	var s Stored
+	if err := errors.Join(err, json.Unmarshal(content, &s)); err != nil {
+		t.Fatal(err)
+	}
+
+	for url, want := range map[string]Match{"http://a/x?org=1": Same, "http://a/y?org=1": Corrected, "http://a/x?org=2": Foreign} {
+		if got := s.Compare(DescribeURL("url", url), "node"); got != want {
+			t.Errorf("%s: got %d; want %d", url, got, want)
+		}
+	}
+}

@@ -15,14 +15,14 @@ import (
 // adoptBatchBytes is the amount of data that is synced at once, and that a crash can duplicate.
 const adoptBatchBytes = 4 << 20
 
-// adoptBacklog moves the records that were collected while the endpoint had no usable URL to the
-// end of the main queue. It runs before any other append, so the order is preserved.
-func (qs *queueSet) adoptBacklog(ctx context.Context) {
-	if qs.placeholder == "" || qs.placeholder == qs.key {
+// adoptBacklog moves the records that were collected under another key, as while the endpoint had no usable
+// URL, to the end of the main queue. It runs before any other append, so the order is preserved.
+func (qs *queueSet) adoptBacklog(ctx context.Context, key string) {
+	if key == "" || key == qs.key {
 		return
 	}
 
-	dir := deliver.Place{Name: qs.placeholder}.Dir(qs.root)
+	dir := deliver.Place{Name: key}.Dir(qs.root)
 	if names, _ := qs.cfg.FS.List(dir); len(names) == 0 {
 		return
 	}

@@ -2,6 +2,7 @@ package writer
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/succession"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
@@ -38,6 +40,10 @@ type Endpoint struct {
 	sets   []*queueSet // the first one, and that of Protocol.Tenants
 
 	isRunning atomic.Bool // its Set has started it, and it has not closed all queues
+
+	siblings     atomic.Pointer[[]string] // see account.Stored
+	salt         string
+	savedAccount []byte // the content of the accountFile
 }
 
 // sharedState is the state that all queues of an endpoint use.
@@ -47,6 +53,7 @@ type sharedState struct {
 	cfg         Config
 	key         string
 	placeholder string // the key under which data has waited for a usable URL; may be empty
+	former      string // the key whose queues it has inherited; may be empty
 	log         *slog.Logger
 	quota       *Quota
 	limiter     deliver.Limiter
@@ -58,6 +65,8 @@ type sharedState struct {
 	lastHandover syncs.AtomicTime
 	divertLogged syncs.AtomicTime
 
+	accountChanged chan struct{} // signals new settings, or a new account.Fault
+
 	drainCtx   context.Context // cancelled when a replacement endpoint needs the queue
 	abortDrain func()
 }
@@ -67,6 +76,8 @@ type sharedState struct {
 func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
 	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}
 	e.log = e.cfg.Log
+	e.salt = rand.Text()
+	e.accountChanged = make(chan struct{}, 1)
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
 	e.settings.Store(&s)
 	quota.disk.SetLimit(s.Place.MaxBytes)
@@ -138,6 +149,8 @@ func (e *Endpoint) Configure(s Settings) {
 	for _, qs := range e.sets {
 		qs.route.recordNewSettings()
 	}
+	syncs.Notify(e.accountChanged)
+
 	for _, r := range e.listRunners() {
 		r.Configure(s.Delivery)
 		if old.Place.URL != s.Place.URL {
@@ -257,6 +270,7 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	defer stopOpening() // the last flush may have the first record of a tenant
 
 	wg := supervise.NewGroup(ctx)
+	wg.Go(func() { e.keepAccount(ctx) })
 	if e.protocol.Run != nil {
 		wg.Go(func() { e.protocol.Run(ctx) })
 	}
@@ -276,7 +290,11 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	}
 
 	wg.Wait()
-	e.emptyQueues(handOver())
+	if succession.HasSuccessor(ctx) {
+		e.abortDrain()
+	}
+	e.emptyQueues(handOver() && !succession.HasSuccessor(ctx))
+	e.saveAccount() // the drain may have sent the first request
 }
 
 // openOnDemand opens the closed sets when they are required, until stop is called.

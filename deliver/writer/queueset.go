@@ -56,7 +56,7 @@ func newQueueSet(shared *sharedState, prefix string, cfg deliver.Config, probe f
 		probe:       probe,
 		required:    make(chan struct{}),
 		stamper:     stamper{cluster: shared.cfg.Cluster, settings: &shared.settings},
-		route:       route{relayWanted: make(chan struct{}, 1), configuredAt: time.Now()},
+		route:       route{relayWanted: make(chan struct{}, 1), faultChanged: shared.accountChanged, configuredAt: time.Now()},
 		bundler:     bundler{cluster: shared.cfg.Cluster},
 		conflicts:   conflicts{byNode: map[string]condition.Condition{}},
 		quarantine:  quarantineState{pausedUntil: map[string]time.Time{}},
@@ -88,9 +88,9 @@ func (qs *queueSet) qualify(name string) string {
 }
 
 func (qs *queueSet) isOnDisk() bool {
-	return slices.ContainsFunc([]string{qs.key, qs.placeholder}, func(key string) bool {
+	return slices.ContainsFunc([]string{qs.key, qs.placeholder, qs.former}, func(key string) bool {
 		names, _ := qs.cfg.FS.List(deliver.Place{Name: key}.Dir(qs.root)) // without the directory there are none
-		return len(names) > 0
+		return key != "" && len(names) > 0
 	})
 }
 

@@ -17,7 +17,8 @@ const probeTimeout = 4 * time.Second
 // A route tracks how an endpoint reaches its receiver: directly or through a peer. It is safe for
 // concurrent use.
 type route struct {
-	relayWanted chan struct{} // signals that there are successors
+	relayWanted  chan struct{} // signals that there are successors
+	faultChanged chan struct{} // signals a change of fault
 
 	mu              sync.Mutex
 	contact         order.Contact
@@ -74,7 +75,10 @@ func (r *route) recordResult(a deliver.Answer, start time.Time) {
 // recordFaultLocked records what a response shows about the settings. The caller must hold mu.
 func (r *route) recordFaultLocked(a deliver.Answer) {
 	hasWorked := !r.contact.Accepted.IsZero() || !r.contact.ProbeOK.IsZero()
-	r.fault = account.FindFault(a, hasWorked)
+	if fault := account.FindFault(a, hasWorked); fault != r.fault {
+		r.fault = fault
+		syncs.Notify(r.faultChanged)
+	}
 }
 
 func (r *route) loadFault() account.Fault {

@@ -196,7 +196,8 @@ func (r *queueRunner) attachContext(ctx context.Context) {
 
 // loadMainQueue runs when the main queue has been opened, before anything is appended.
 func (qs *queueSet) loadMainQueue(ctx context.Context, q *queue.Queue) {
-	qs.adoptBacklog(ctx)
+	qs.adoptBacklog(ctx, qs.former)
+	qs.adoptBacklog(ctx, qs.placeholder)
 	if qs.protocol.Load != nil {
 		qs.protocol.Load(q)
 	}

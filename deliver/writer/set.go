@@ -12,7 +12,9 @@ import (
 
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/httpsend"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -44,6 +46,9 @@ type Engine interface {
 	// Health returns an error if an endpoint is unhealthy, and the time at which the current state
 	// began.
 	Health() (since time.Time, err error)
+
+	// MatchStored returns how well the endpoints match the queues that another component has left in dir.
+	MatchStored(dir string) account.Match
 
 	// ReceiveMessage receives a message from the Writer of another node. It does not block.
 	ReceiveMessage(node string, message []byte)
@@ -90,7 +95,7 @@ func NewSet[C any, H Handler[C]](cfg Config, settingsOf func(C) Settings, newHan
 func (s *Set[C, H]) Handlers() []H { return s.handlers.Load() }
 
 // Update replaces the endpoints. An endpoint with a known key keeps running with its queues. A
-// removed endpoint is drained, and its remaining data stays on disk. On error, s is unchanged.
+// removed endpoint is drained, unless a new one inherits its queues. On error, s is unchanged.
 func (s *Set[C, H]) Update(configs []C) error {
 	old := s.endpoints.Load()
 
@@ -113,6 +118,15 @@ func (s *Set[C, H]) Update(configs []C) error {
 		} else {
 			endpoints[i], handlers[i] = s.reconfigureEndpoint(c, changes[i])
 		}
+	}
+
+	var keys []string
+	for _, e := range endpoints {
+		keys = append(keys, e.key)
+	}
+	for _, e := range endpoints {
+		e.siblings.Store(&keys)
+		syncs.Notify(e.accountChanged)
 	}
 
 	s.mu.Lock()
@@ -245,8 +259,9 @@ func (s *Set[C, H]) reportOrphanedQueues() {
 	defer s.closedQueues.Unlock()
 
 	var used []deliver.Place
+	inherited := s.pairEndpoints(s.cfg.Dir)
 	for _, e := range s.endpoints.Load() {
-		key := cmp.Or(s.findInheritedKey(e), e.key)
+		key := cmp.Or(inherited[e.key], e.former, e.key)
 		used = append(used, deliver.Place{Name: e.key}, deliver.Place{Name: key}, deliver.Place{Name: e.placeholder})
 
 		for _, qs := range e.sets {

@@ -43,8 +43,11 @@ func (e *Endpoint) emptyQueues(handOver bool) {
 			qs.drain(time.Until(deadline), e.flush)
 		}
 
-		// No drain waits for the quarantine, and a cancelled request may arrive twice.
-		if time.Now().Before(deadline) && qs.drainCtx.Err() == nil {
+		// A cancelled request may arrive twice. No drain waits for the quarantine, and an aborted one for no queue.
+		switch {
+		case qs.drainCtx.Err() != nil && !hasHandover:
+			newHandover(qs).suspendQueues(qs.listRunners())
+		case qs.drainCtx.Err() == nil && time.Now().Before(deadline):
 			newHandover(qs).suspendQueues(qs.listRunnersOf(quarantineRole))
 		}
 	})

@@ -34,19 +34,6 @@ var effects = []effect{
 		trait:   component.NamesSharedInstance,
 		warning: "the instance label of its target changes if it has several data sources",
 	},
-	{
-		trait: component.StoresQueue,
-		warning: "its queue stays on disk under the old name, and is not delivered; " +
-			"apply the change when the queue is empty, which divvy fleet plan shows",
-	},
-	{
-		trait:   component.StoresPositions,
-		warning: "its positions stay on disk under the old name, so lines may be sent again or skipped",
-	},
-	{
-		trait:   component.StoresState,
-		warning: "its state stays on disk under the old name, so its counters start again",
-	},
 }
 
 // listEffects returns a warning for each effect of a rename with these mentions.

@@ -26,6 +26,7 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/runner"
@@ -351,6 +352,20 @@ func (b *Balancer) restoreMembers() {
 			b.ensureMemberLocked(name)
 		}
 	}
+}
+
+// MatchStored returns whether the Balancer may send the queues that another one has left in dir.
+func (b *Balancer) MatchStored(dir string) account.Match {
+	b.mu.Lock()
+	own := b.settings.Store.Account
+	b.mu.Unlock()
+
+	worst := account.Same
+	list, _ := os.ReadDir(dir) // without the directory there are no members
+	for _, entry := range list {
+		worst = min(worst, writer.MatchAccount(filepath.Join(dir, entry.Name()), own, b.cfg.Cluster))
+	}
+	return worst
 }
 
 // Opened reports whether accepted data survives a crash.

@@ -100,6 +100,11 @@ func New(cfg Config, next *otel.Gate, settings Settings) *Store {
 // Gate returns the Gate that accepts data for the Store.
 func (s *Store) Gate() *otel.Gate { return s.gate }
 
+// MatchStored returns whether the Store may send the queues that another one has left in dir.
+func (s *Store) MatchStored(dir string) account.Match {
+	return writer.MatchAccount(dir, s.settings.Load().Account, s.cfg.Cluster)
+}
+
 // ensureQueue returns the queue of a directory, and starts it if it is new. Run must be
 // running.
 func (s *Store) ensureQueue(dir string) *signalQueue {

@@ -43,6 +43,21 @@ var moduleName = regexp.MustCompile(`^([\pL\pN_]+(\.[\pL\pN_]+)+|foreach(_.*)?|r
 // queuedType matches the types with queues that another build may have left, although this one lacks them.
 var queuedType = regexp.MustCompile(`^(otelcol\.exporter\.\w+|otelcol\.processor\.tail_sampling|pyroscope\.write)$`)
 
+// ListComponents returns the IDs of the components of the given types that have a directory below dir.
+func ListComponents(dir string, kinds []component.Kind) (ids []string) {
+	s := New(Config{Dir: dir, Kinds: map[string]Kind{}})
+	for _, k := range kinds {
+		s.cfg.Kinds[k.Name] = Kind{}
+	}
+
+	for _, l := range s.findLeftovers("", nil) {
+		if !l.kind.isLoop {
+			ids = append(ids, l.id)
+		}
+	}
+	return ids
+}
+
 // findLeftovers returns the leftovers in the directory of a module, which is "" for the root.
 func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) {
 	entries, _ := os.ReadDir(path.Join(s.cfg.Dir, module)) // the queues report a failing disk

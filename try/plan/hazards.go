@@ -8,13 +8,13 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// findLostPositions adds a hazard for each source of logs that is renamed. Its ID names its directory.
-func (p *Plan) findLostPositions(before graph) {
+// findLostPositions adds a hazard for each source of logs that several new ones replace.
+func (p *Plan) findLostPositions(before, after graph) {
 	for _, id := range slices.Sorted(maps.Keys(before)) {
-		successor := p.findSuccessor(id)
-		if successor != "" && before[id].declared.Traits.Has(component.StoresPositions) {
-			p.Hazards = append(p.Hazards, fmt.Sprintf("%s would not have the read positions of %s, so it would send "+
-				"their logs again, or skip lines if it starts at the end. Keep the old name.", successor, id))
+		isSplit := after[id] == nil && len(after.listSuccessors(before[id])) > 1
+		if isSplit && before[id].declared.Traits.Has(component.StoresPositions) {
+			p.Hazards = append(p.Hazards, fmt.Sprintf("Several sources would replace %s, and at most one gets its read "+
+				"positions. The others would send its logs again, or skip lines if they start at the end.", id))
 		}
 	}
 }

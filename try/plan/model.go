@@ -52,7 +52,6 @@ import (
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -137,11 +136,11 @@ type Component struct {
 	canCluster  bool
 	lacksLabels bool // its external labels and tenants cannot be compared
 
-	isUnknown bool              // its arguments could not be evaluated
-	fetches   bool              // its exports come from the network
-	lacksURL  bool              // the URL of an endpoint comes from a value that is missing
-	queues    []string          // the keys of its endpoints
-	inherits  map[string]string // the names of its endpoints, by the keys that they would have without them
+	isUnknown bool     // its arguments could not be evaluated
+	fetches   bool     // its exports come from the network
+	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
+	queues    []string // the keys of its endpoints
+	urls      []string // of its endpoints, without secrets
 
 	keepsQueues bool // its endpoints are written as in the running configuration
 
@@ -371,12 +370,9 @@ func (c *Component) addRules(i Instance) {
 		}
 	}
 
-	c.inherits = map[string]string{}
 	for _, p := range places {
 		c.queues = append(c.queues, p.Key())
-		if former := writer.FindFormerKey(p, places); former != "" {
-			c.inherits[former] = p.Key()
-		}
+		c.urls = append(c.urls, p.Redacted())
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/base/configdiff"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A Plan lists the effects of a new configuration.
@@ -129,7 +128,7 @@ func Compare(running State, next Model) Plan {
 	p.noteSlowScrapes(running.Series)
 	p.compareDestinations(after)
 	p.findUnshared(running)
-	p.findLostPositions(before)
+	p.findLostPositions(before, after)
 	p.countSeries(running)
 	p.findOrphans(running, next.Text, before, after)
 
@@ -316,19 +315,22 @@ func (p *Plan) compareTargets(before, after graph) {
 // findOrphans also lists empty queues, which may fill before the change is applied.
 func (p *Plan) findOrphans(running State, text configdiff.Block, before, after graph) {
 	for _, q := range running.Queues {
-		c := after[q.Component]
+		old, c := before[q.Component], after[q.Component]
 		remedy := ""
 		isUncertain := false
 		switch {
-		case before[q.Component] == nil: // only another node has it
+		case old == nil: // only another node has it
 			continue
 		case c == nil:
+			if list := after.listSuccessors(old); len(list) == 1 && followsRename(q, old, list[0]) {
+				continue
+			}
 			remedy = "keep the name of the component until its queue is empty"
 		case c == before[c.ID], c.keepsQueues, !strings.HasSuffix(c.Kind, "write"):
 			continue
 		case slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
 			continue
-		case hasNamedEndpoint(text, c.ID, q.Name), isInherited(q, c, running.Queues):
+		case hasNamedEndpoint(text, c.ID, q.Name), followsRename(q, old, c):
 			continue
 		case (c.isUnknown || c.lacksURL) && p.hasChangedEndpoint(before[c.ID], c):
 			isUncertain = true
@@ -361,12 +363,6 @@ func (p *Plan) findOrphans(running State, text configdiff.Block, before, after g
 			p.Orphans[i].InTransit += q.Backlog
 		}
 	}
-}
-
-// isInherited reports whether the endpoint of q only gets a name in c, and so keeps its queue.
-func isInherited(q status.Endpoint, c *Component, running []status.Endpoint) bool {
-	name, ok := c.inherits[q.Name]
-	return ok && !slices.ContainsFunc(running, func(e status.Endpoint) bool { return e.Component == c.ID && e.Name == name })
 }
 
 // hasNamedEndpoint reports whether the text of a component gives an endpoint a name.

@@ -357,8 +357,7 @@ func TestEveryArgumentOfAComponentHasHelp(t *testing.T) {
 	}
 }
 
-func TestRenameOfEachComponentWithAQueueWarns(t *testing.T) {
-	x := editedExample{name: "untitled:1", workspace: newEditorWorkspace()}
+func TestEachComponentWithAQueueDeclaresIt(t *testing.T) {
 	ignoresItsQueue := []string{"otelcol.exporter.debug", "otelcol.exporter.prometheus_server"}
 	isQueue := func(f graph.Field) bool { return f.Name == "wal" || f.Name == "sending_queue" }
 
@@ -367,10 +366,8 @@ func TestRenameOfEachComponentWithAQueueWarns(t *testing.T) {
 			continue
 		}
 
-		w, f := x.open(k.Name + ` "old" { }`)
-		_, warnings, err := w.Rename(f, 0, "new")
-		if err != nil || !strings.Contains(strings.Join(warnings, ""), "its queue stays on disk") {
-			t.Errorf("%s: got %q, %v; declare trait.StoresQueue", k.Name, warnings, err)
+		if !k.Traits.Has(component.StoresQueue) {
+			t.Errorf("%s would lose its queue in a rename; declare component.StoresQueue", k.Name)
 		}
 	}
 }

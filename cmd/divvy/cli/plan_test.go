@@ -69,7 +69,7 @@ func TestPlanKnowsThatANamedEndpointInheritsItsQueue(t *testing.T) {
 	const text = `loki.write "out" { endpoint { url = "http://a/push" }; }`
 	_, before := planEdit(t, text)
 	key := deliver.Place{URL: "http://a/push"}.Key()
-	running := plan.State{Model: before, Queues: []status.Endpoint{{Component: "loki.write.out", Name: key, Backlog: 7}}}
+	running := plan.State{Model: before, Queues: []status.Endpoint{{Component: "loki.write.out", Name: key, URL: "http://a/push", Backlog: 7}}}
 
 	for edit, want := range map[string]int{`a/push"; name = "n"`: 0, `b/push"; name = "n"`: 1} {
 		_, next := planEdit(t, text, `a/push"`, edit)
@@ -77,6 +77,28 @@ func TestPlanKnowsThatANamedEndpointInheritsItsQueue(t *testing.T) {
 			t.Errorf("%s: got %+v", edit, got)
 		}
 	}
+}
+
+func TestPlanKnowsWhichQueuesFollowARename(t *testing.T) {
+	const text = `loki.write "out" { endpoint { url = "http://a/push"; tenant_id = "red" }; }`
+	_, before := planEdit(t, text)
+
+	f := func(responseStatus, wantOrphans int, edits ...string) {
+		t.Helper()
+		q := status.Endpoint{Component: "loki.write.out", Name: "q", URL: "http://a/push", Backlog: 7, Err: "failed"}
+		q.Failure.Status = responseStatus
+
+		_, next := planEdit(t, text, edits...)
+		if got := plan.Compare(plan.State{Model: before, Queues: []status.Endpoint{q}}, next).Orphans; len(got) != wantOrphans {
+			t.Errorf("%d, %q: got %+v", responseStatus, edits, got)
+		}
+	}
+
+	f(503, 0, `"out"`, `"new"`)
+	f(503, 1, `"out"`, `"new"`, "red", "blue")
+	f(503, 1, "//a/", "//b/")
+	f(404, 0, "//a/", "//b/")
+	f(404, 1, "//a/", "//b/", "red", "blue")
 }
 
 func TestPlanOfChangedDestinations(t *testing.T) {

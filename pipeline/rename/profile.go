@@ -1,0 +1,86 @@
+package rename
+
+import (
+	"hash/crc32"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/ast"
+)
+
+// A Profile describes a component without any name. It consists of hashes of the literals in the
+// configuration, because values such as discovered targets are not known yet when a process starts.
+type Profile struct {
+	Inputs []uint32 `json:"inputs"` // those of its block and of the blocks that it reads, sorted
+	Whole  uint32   `json:"whole"`  // the sum of these and of those of the components that it sends to
+}
+
+// maxInputs bounds the size of the register. The smallest hashes are a fair sample of a longer list.
+const maxInputs = 64
+
+// DescribeBlock returns the Profile of a block by itself.
+func DescribeBlock(block *ast.BlockStmt) Profile {
+	var hashes literalHashes
+	if block != nil {
+		ast.Walk(&hashes, block)
+	}
+
+	p := Profile{Inputs: hashes}
+	for _, h := range hashes {
+		p.Whole += h
+	}
+	return Profile{}.Include(p, false)
+}
+
+type literalHashes []uint32
+
+// Visit implements ast.Visitor.
+func (l *literalHashes) Visit(n ast.Node) ast.Visitor {
+	if literal, ok := n.(*ast.LiteralExpr); ok {
+		*l = append(*l, crc32.ChecksumIEEE([]byte(literal.Value)))
+	}
+	return l
+}
+
+// Include returns p with the Profile of a block that it refers to.
+func (p Profile) Include(other Profile, isReceiver bool) Profile {
+	p.Whole += other.Whole
+	if isReceiver {
+		return p
+	}
+
+	all := slices.Concat(p.Inputs, other.Inputs)
+	slices.Sort(all)
+	all = slices.Compact(all)
+	p.Inputs = all[:min(len(all), maxInputs)]
+	return p
+}
+
+// computeOverlap returns the percentage of the inputs that p and other have in common.
+func (p Profile) computeOverlap(other Profile) int {
+	shared := 0
+	for _, h := range p.Inputs {
+		if _, ok := slices.BinarySearch(other.Inputs, h); ok {
+			shared++
+		}
+	}
+
+	total := len(p.Inputs) + len(other.Inputs) - shared
+	if total == 0 {
+		return 100
+	}
+	return 100 * shared / total
+}
+
+// MayReplace reports whether two IDs have the same component type, and belong to the same items of foreach
+// blocks. An item that replaces another is not a rename: it may be another pod or team.
+func MayReplace(from, to string) bool {
+	listItems := func(id string) []string {
+		return slices.DeleteFunc(strings.Split(id, "/"), func(part string) bool { return !strings.HasPrefix(part, "foreach_") })
+	}
+	return findType(from) == findType(to) && slices.Equal(listItems(from), listItems(to))
+}
+
+// findType returns the component type in an ID.
+func findType(id string) string { return strings.TrimSuffix(path.Base(id), path.Ext(id)) }
