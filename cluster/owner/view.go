@@ -24,6 +24,7 @@ type View struct {
 
 	places   *localityIndex // nil: there are no members
 	topology Topology
+	cutOff   CutOff
 }
 
 // A Member is one incarnation of a node.

@@ -66,6 +66,22 @@ func (w *outputWriter) appendOutput(out sharding.Output) (appended int, err erro
 	return len(w.batch.Samples) + len(w.batch.Histograms), err
 }
 
+// removeGauges returns the points of out without the gauges, whose handles it releases.
+func (w *outputWriter) removeGauges(out sharding.Output) (rest []shard.Point) {
+	cache := w.shards[out.Shard]
+	for _, p := range out.Points {
+		if p.Group.Kind() != wire.Gauge {
+			rest = append(rest, p)
+			continue
+		}
+
+		key := outputKey{p.Group, p.Run}
+		w.released = append(w.released, cache[key].handle)
+		delete(cache, key)
+	}
+	return rest
+}
+
 func (w *outputWriter) fillBatch(cache outputCache, out sharding.Output) {
 	b := &w.batch
 	b.Reset()

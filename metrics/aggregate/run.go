@@ -164,7 +164,16 @@ func (r *runner) makePlan() (plan sharding.Plan, isDone bool) {
 }
 
 func (r *runner) writeOutputs(plan sharding.Plan) {
+	// Each side of a split has its own counters, but the same gauges.
+	now := time.Now()
+	cutOff := r.cfg.View.Load().CutOff()
+	skipsGauges := cutOff.IsMinority && cutOff.Overlaps(now, now)
+
 	for _, out := range plan.Outputs {
+		if skipsGauges {
+			out.Points = r.outputs.removeGauges(out)
+		}
+
 		appended, err := r.outputs.appendOutput(out)
 		r.reports.countOutput(out.Points, appended, err)
 		r.lastAppend = time.Now()

@@ -31,6 +31,7 @@
 //     (confirm.go).
 //   - The first samples of a target that comes from another node are held
 //     until they cannot overtake that node's, five seconds at most (hold.go).
+//   - A node that may be cut off writes nothing for a target that does not respond (cutoff.go).
 //   - When a target is removed and another with the same labels continues its
 //     series, these are not marked stale.
 //

@@ -167,7 +167,7 @@ func (s *scraper) newVisit(j *job, pg fetch.Page) scrapecache.Visit {
 		Page:       pg,
 		Err:        j.annotateError(),
 		IsAdded:    j.isAdded,
-		Check:      j.checkOverdue,
+		Check:      j.checkResult,
 		Live:       j.set.cfg.Live,
 		Budget:     j.set.cfg.Memory,
 	}

@@ -49,6 +49,9 @@
 // Each key of the dead node has one new owner, which starts as soon as it learns of the death. It
 // also serves the latest slot if that was missed: see cluster/schedule.
 //
+// If at least half of the nodes die in silence, without refusing a connection, this node may be cut
+// off. Its View then has an owner.CutOff, during which it does not write what it cannot know.
+//
 // # Pauses and faults
 //
 // A node gives up work only to a peer that can do it. After a pause it therefore asks its peers, and

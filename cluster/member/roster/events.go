@@ -31,6 +31,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.detector.checkSuspects(now)
 	r.deaths.reportDeaths(now, r.IsOverloaded(now))
 	r.digests.compareDigests(now, r.lifecycle.stage == Joining, r.watch.isLarge())
+	r.table.updateCutOff(now)
 	r.table.expireDeparted(now)
 
 	r.lifecycle.returnIfNeeded(now)
@@ -133,6 +134,9 @@ func (r *Roster) Heard(now time.Time, name string, instance Instance) {
 // Suspect marks an incarnation as suspect, because its lifeline broke and redialling was refused. It
 // is marked down when another peer cannot reach it either, or if there is no other peer.
 func (r *Roster) Suspect(now time.Time, name string, instance Instance) {
+	if p := r.table.peers.findPeer(name, instance); p != nil {
+		p.hasRefused = true
+	}
 	r.detector.suspectPeer(now, name, instance)
 }
 

@@ -18,8 +18,9 @@ type peerState struct {
 	ackedSeq     uint32    // the latest Seq of this node that it has acknowledged
 	sentAt       time.Time // when this node's entry was last sent to it
 
-	isProbed  bool // the current wide watch has added it
-	isStarved bool // by its latest pulse
+	isProbed   bool // the current wide watch has added it
+	isStarved  bool // by its latest pulse
+	hasRefused bool // a connection since seenAt, so its host is reachable and its process has ended
 
 	pulsedAt time.Time // of the last pulse on its lifeline
 	checksum uint64    // in that pulse
@@ -45,6 +46,7 @@ type suspicion struct {
 // markSeen records a proof of life, which ends any suspicion.
 func (p *peerState) markSeen(now time.Time) {
 	p.seenAt = now
+	p.hasRefused = false
 	p.suspicion = suspicion{}
 }
 

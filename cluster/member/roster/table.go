@@ -26,6 +26,9 @@ type table struct {
 	tombstones  tombstoneList
 	expiredAt   time.Time // when expireDeparted last ran
 
+	cutOff           owner.CutOff // the latest
+	sizeBeforeCutOff int
+
 	changes     int
 	view        owner.View
 	viewChanges int // changes when view was built
@@ -167,6 +170,7 @@ func (t *table) expireDeparted(now time.Time) {
 func (t *table) currentView() owner.View {
 	if t.viewChanges != t.changes {
 		t.view = t.view.With(t.listMembers()...).WithLoans(t.listLoans()).WithQuorum(t.cfg.Quorum)
+		t.view = t.view.WithCutOff(t.cutOff)
 		t.viewChanges = t.changes
 	}
 	return t.view

@@ -39,7 +39,7 @@
 //
 // Invariant: a Final is sent after the samples that its sender had queued.
 //
-// Limitations: each side of a split counts the inputs that it reaches, and both write the gauges.
-// The increases after an older state count again if a later run has written them, for at most
-// shard.Lookback. That needs a lost checkpoint or a file that was restored.
+// Limitations: each side of a split counts the inputs that it reaches; the caller withholds the gauges
+// of one side. The increases after an older state count again if a later run has written them, for at
+// most shard.Lookback. That needs a lost checkpoint or a file that was restored.
 package sharding
