@@ -19,8 +19,10 @@
 // trace is stale: the processor gets an empty placeholder at the deadline, and its decision is
 // discarded.
 //
-// Invariant: a span is in the table, in a request to a peer, or decided. FindOldest covers the
-// first two, so that the caller can keep their copy on disk.
+// A trace that num_traces evicts before its deadline is decided early, by an overflow.
+//
+// Invariant: a span is in the table, in the overflow, in a request to a peer, or decided. FindOldest
+// covers the first three, so that the caller can keep their copy on disk.
 //
 // Invariant: a span is duplicated only if the response to a transfer is lost, or after a crash.
 //

@@ -39,6 +39,12 @@ func (r *runner) startProcessor(ctx context.Context, cfg library.Config) (proces
 		return nil, fmt.Errorf("enable the storage of the processor: %w", err)
 	}
 
+	// The processor frees the entry of a trace only if it can cache the decision, and would block for ever.
+	if sizes := &cfg.DecisionCache; cfg.BlockOnOverflow {
+		sizes.SampledCacheSize = max(sizes.SampledCacheSize, 1)
+		sizes.NonSampledCacheSize = max(sizes.NonSampledCacheSize, 1)
+	}
+
 	t := r.sampler.table
 	sampled, sampledErr := newDecisionCache(t, true, cfg.DecisionCache.SampledCacheSize)
 	rejected, rejectedErr := newDecisionCache(t, false, cfg.DecisionCache.NonSampledCacheSize)
@@ -69,7 +75,7 @@ func (r *runner) startProcessor(ctx context.Context, cfg library.Config) (proces
 	if err != nil {
 		return nil, err
 	}
-	return p, p.Start(ctx, storageHost{r.host, storage{table: t}})
+	return p, p.Start(ctx, storageHost{r.host, storage{table: t, overflow: &r.overflow}})
 }
 
 func newDecisionCache(t *table, isSampled bool, size int) (_ cache.Cache, err error) {

@@ -41,6 +41,7 @@ type runner struct {
 	// Start sets these fields.
 	host      component.Host
 	processor processor.Traces
+	overflow  overflow
 	stopMover func()
 }
 
@@ -64,6 +65,7 @@ func (r *runner) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
 func (r *runner) Start(ctx context.Context, host component.Host) (err error) {
 	s := r.sampler
 	r.host = host
+	r.overflow.runner = r
 
 	cfg := r.cfg
 	cfg.DropPendingTracesOnShutdown = true // they stay in the table
@@ -86,6 +88,8 @@ func (r *runner) Start(ctx context.Context, host component.Host) (err error) {
 
 	if previous != nil {
 		s.stopProcessor(ctx, previous.processor)
+		previous.overflow.close(ctx)
+
 		// Frequent reloads must not postpone a decision forever, and the new limit must evict no trace.
 		r.decideNow(ctx, s.table.restartOldest(time.Now().Add(-cfg.DecisionWait), maxTraces))
 		s.forwardAll(r.processor, s.table.restartOldest(time.Time{}, 0))
@@ -121,6 +125,7 @@ func (r *runner) Shutdown(ctx context.Context) error {
 	s.current = nil
 	s.replacing.Unlock()
 	s.stopProcessor(ctx, r.processor)
+	r.overflow.close(ctx)
 
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.ShutdownTimeout)
 	defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -351,5 +352,52 @@ func TestLateSpansFollowDecisionsThatTheProcessorHasEvicted(t *testing.T) {
 		c.routeSpans("a", 2, "late and rejected!")
 		time.Sleep(2 * decisionWait)
 		c.requireReceived("kept!", "late", "undecided!", "undecided!", "undecided!", "undecided!")
+	})
+}
+
+func TestTracesBeyondTheLimitAreDecided(t *testing.T) {
+	for _, blocks := range []bool{false, true} {
+		forEachMode(t, func(t *testing.T, mode arguments) {
+			a := arguments{"num_traces": 2, "block_on_overflow": blocks}
+			maps.Copy(a, mode)
+			c := newCluster(t, a, owner.Member{Name: "a"})
+			defer c.stopAll()
+
+			var want []string
+			for trace := range 6 {
+				want = append(want, fmt.Sprint(trace, "!"))
+				c.routeSpans("a", trace, want[trace])
+				c.routeSpans("a", 100+trace, "rejected")
+			}
+			time.Sleep(10 * decisionWait)
+			c.requireReceived(want...)
+		})
+	}
+}
+
+func TestEvictedTraceStaysWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, arguments{"num_traces": 3}, owner.Member{Name: "a"})
+		defer c.stopAll()
+
+		arrival := time.Now()
+		c.routeSpans("a", 1, "first")
+		time.Sleep(time.Millisecond)
+		for trace := 2; trace <= 4; trace++ {
+			c.routeSpans("a", trace, "rejected")
+		}
+		synctest.Wait()
+		if oldest := c.getNode("a").table.findOldest(); !oldest.Equal(arrival) {
+			t.Errorf("the oldest undecided span is from %v, want %v", oldest, arrival)
+		}
+
+		c.routeSpans("a", 1, "second!")
+		time.Sleep(3 * time.Second)
+		c.routeSpans("a", 1, "late")
+		synctest.Wait()
+		c.requireReceived("first", "second!", "late")
+
+		time.Sleep(2 * decisionWait)
+		c.requireNoTraces()
 	})
 }

@@ -21,12 +21,24 @@ type storage struct {
 	component.StartFunc
 	component.ShutdownFunc
 	*table
+	overflow *overflow
 }
 
-// Append stores undecided spans.
+// Append stores undecided spans, or adds them to their evicted trace.
 func (s storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
+	if !s.tryAppend(id, spans) {
+		s.overflow.addSpans(spans)
+	}
+	return nil
+}
+
+func (s storage) tryAppend(id pcommon.TraceID, spans ptrace.Traces) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	if _, isEvicted := s.evicted[id]; isEvicted {
+		return false
+	}
 
 	tr := s.traces[id]
 	if tr == nil {
@@ -40,7 +52,7 @@ func (s storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
 	if tr.isStale || s.findDestinationLocked(id) != "" {
 		s.markDirtyLocked(id)
 	}
-	return nil
+	return true
 }
 
 // Take removes and returns the spans that the processor decides on.
@@ -63,8 +75,16 @@ func (s storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 	return placeholder, nil
 }
 
-// Delete records that the processor has deleted its entry, including any decision.
+// Delete records that the processor has deleted its entry, including any decision. Undecided spans go
+// to the overflow.
 func (s storage) Delete(id pcommon.TraceID) error {
+	if spans, isEvicted := s.deleteEntry(id); isEvicted {
+		s.overflow.addSpans(spans)
+	}
+	return nil
+}
+
+func (s storage) deleteEntry(id pcommon.TraceID) (_ ptrace.Traces, isEvicted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -73,12 +93,18 @@ func (s storage) Delete(id pcommon.TraceID) error {
 		s.decisions.put(id, d)
 	}
 
-	if tr := s.traces[id]; tr != nil && tr.isDetached() {
+	tr := s.traces[id]
+	if tr != nil && tr.isDetached() {
 		s.unscheduleLocked(id, tr)
-	} else {
-		s.removeLocked(id)
+		return ptrace.Traces{}, false
 	}
-	return nil
+
+	s.removeLocked(id)
+	if tr == nil || !tr.hasSpans() {
+		return ptrace.Traces{}, false
+	}
+	s.evicted[id] = tr.arrival
+	return tr.spans, true
 }
 
 // recordDecision receives a decision of the processor. For a detached trace it counts only if
@@ -96,9 +122,7 @@ func (t *table) recordDecision(id pcommon.TraceID, isSampled bool, isConclusive 
 	}
 
 	if d, ok := t.decisions.get(id); !ok || d.isSampled != isSampled {
-		// A rejection of a part of a trace must not discard the owner's part.
-		isPartial := !t.isRouted || t.pinned[id] || t.failing[t.findPeer(id)]
-		d = decision{isSampled: isSampled, isPrivate: isPartial && !isSampled}
+		d = t.newDecisionLocked(id, isSampled)
 		t.decisions.put(id, d)
 		t.queueDecisionLocked(id, d)
 	}
@@ -108,6 +132,12 @@ func (t *table) recordDecision(id pcommon.TraceID, isSampled bool, isConclusive 
 	} else {
 		t.removeLocked(id)
 	}
+}
+
+func (t *table) newDecisionLocked(id pcommon.TraceID, isSampled bool) decision {
+	// A rejection of a part of a trace must not discard the owner's part.
+	isPartial := !t.isRouted || t.pinned[id] || t.failing[t.findPeer(id)]
+	return decision{isSampled: isSampled, isPrivate: isPartial && !isSampled}
 }
 
 // A decisionCache is one of the processor's two caches. It adds the external decisions to the cache

@@ -55,6 +55,7 @@ type table struct {
 
 	mu          sync.Mutex
 	traces      map[pcommon.TraceID]*trace
+	evicted     map[pcommon.TraceID]time.Time // traces in the overflow, with their arrival
 	maxTraces   int
 	decisions   decisionHistory
 	pinned      map[pcommon.TraceID]bool      // traces that are decided here, regardless of their owner
@@ -70,6 +71,7 @@ func newTable(findPeer func(pcommon.TraceID) string) *table {
 		findPeer: findPeer,
 		wake:     make(chan struct{}, 1),
 		traces:   map[pcommon.TraceID]*trace{},
+		evicted:  map[pcommon.TraceID]time.Time{},
 		pinned:   map[pcommon.TraceID]bool{},
 		dirty:    map[pcommon.TraceID]bool{},
 		unsent:   map[pcommon.TraceID]time.Time{},
@@ -101,6 +103,11 @@ func (t *table) findOldest() time.Time {
 		isUndecided := !tr.isStale || tr.isSending || tr.hasSpans()
 		if isUndecided && tr.arrival.Before(oldest) {
 			oldest = tr.arrival
+		}
+	}
+	for _, arrival := range t.evicted {
+		if arrival.Before(oldest) {
+			oldest = arrival
 		}
 	}
 	return oldest
