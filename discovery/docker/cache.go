@@ -24,23 +24,33 @@ type cachedContainer struct {
 	targets   []model.LabelSet
 }
 
-// retainShortLived returns list plus the targets of stopped containers that have not reached
-// minTargetLifetime. It also returns the time until the first of these expires, or 0 if there are
-// none.
-func (cc containerCache) retainShortLived(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
-	listed := map[model.LabelValue][]model.LabelSet{}
+// groupByContainer returns the targets of list by the ID of their container.
+func groupByContainer(list []*targetgroup.Group) map[model.LabelValue][]model.LabelSet {
+	byID := map[model.LabelValue][]model.LabelSet{}
 	for _, g := range list {
 		for _, t := range g.Targets {
-			listed[t[labelID]] = append(listed[t[labelID]], t)
+			byID[t[labelID]] = append(byID[t[labelID]], t)
 		}
 	}
+	return byID
+}
 
-	for id, targets := range listed {
+// addContainers adds containers, or replaces their targets.
+func (cc containerCache) addContainers(byID map[model.LabelValue][]model.LabelSet, now time.Time) {
+	for id, targets := range byID {
 		if cc[id] == nil {
 			cc[id] = &cachedContainer{firstSeen: now}
 		}
 		cc[id].targets = targets
 	}
+}
+
+// retainShortLived returns list plus the targets of stopped containers that have not reached
+// minTargetLifetime. It also returns the time until the first of these expires, or 0 if there are
+// none.
+func (cc containerCache) retainShortLived(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
+	listed := groupByContainer(list)
+	cc.addContainers(listed, now)
 
 	gone := &targetgroup.Group{Source: "gone"}
 	var wait time.Duration

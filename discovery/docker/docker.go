@@ -2,7 +2,7 @@
 //
 // Prometheus' discoverer lists them periodically and converts them to targets. This package
 // restarts it whenever the daemon reports that a container has started or stopped, so that
-// short-lived containers are found too:
+// short-lived containers are found too, and an exitFinder adds those that have exited already:
 //
 //	events ─► Prometheus' discoverer ─► group ─► containerCache ─► groups
 //
@@ -40,7 +40,12 @@ func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &eventDiscoverer{lister: d, client: eventClient}, nil
+
+	exits, err := newExitFinder(*c.DockerSDConfig, opts)
+	if err != nil {
+		return nil, err
+	}
+	return &eventDiscoverer{lister: d, exits: exits, client: eventClient}, nil
 }
 
 const (
@@ -55,6 +60,7 @@ const (
 // An eventDiscoverer runs Prometheus' discoverer and restarts it on container events.
 type eventDiscoverer struct {
 	lister sd.Discoverer
+	exits  *exitFinder
 	client *client.Client // for events
 }
 
@@ -67,8 +73,13 @@ func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 	defer wg.Wait()
 	wg.Go(func() {
 		dockerclient.Watch(ctx, d.client, dockerclient.Watcher{
-			Actions:  []events.Action{events.ActionStart, events.ActionDie},
-			Happened: func(string, events.Action) { changed() },
+			Actions: []events.Action{events.ActionStart, events.ActionDie},
+			Happened: func(id string, action events.Action) {
+				if action == events.ActionStart {
+					d.exits.noteStart(id)
+				}
+				changed()
+			},
 			Listening: func(isListening bool) {
 				if isListening { // events may have been missed while disconnected
 					changed()
@@ -98,6 +109,7 @@ func (d *eventDiscoverer) runUntilEvent(
 	defer wg.Wait()
 	defer cancel()
 
+	started := d.exits.takeStarted()
 	found := make(chan []*targetgroup.Group)
 	wg.Go(func() { d.lister.Run(ctx, found) })
 
@@ -115,6 +127,8 @@ func (d *eventDiscoverer) runUntilEvent(
 			outdated = changes
 			continue
 		case list = <-found:
+			cache.addContainers(d.exits.findMissed(ctx, started, list), time.Now())
+			started = nil
 			outdated = changes
 		case <-due:
 		}

@@ -87,3 +87,37 @@ func TestTargetsStayForMinimumLifetime(t *testing.T) {
 		t.Errorf("%d containers are still known", len(cache))
 	}
 }
+
+func TestContainerThatExitsBeforeTheListIsFound(t *testing.T) {
+	d := dockerfake.Start(t)
+	d.Create("old", false, nil)
+	d.Create("short", false, nil)
+
+	lists := make(chan []telemetry.Target, 100)
+	p, err := discovery.New(discovery.Config{
+		Source: newConfig(d), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
+		Publish: func(list []telemetry.Target) { lists <- list }, Every: time.Second,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() { p.Run(ctx); close(done) }()
+	defer func() { cancel(); <-done }()
+
+	<-lists
+	for d.RequestCount("list") < 2 { // the second follows the opening of the event stream
+		<-time.After(time.Millisecond)
+	}
+	d.RunBriefly("short")
+
+	select {
+	case list := <-lists:
+		if len(list) != 1 || list[0].Get(labelID) != "short" || list[0].Get("__address__") != "exited.invalid:80" {
+			t.Errorf("found %v", list)
+		}
+	case <-time.After(30 * time.Second):
+		t.Error("found nothing")
+	}
+}

@@ -16,6 +16,9 @@
 //	  ▲ └─► stopped: read to the end ─► wait ──────┤
 //	  └── start event from the daemon ◄────────────┘
 //
+// A container may be removed before it becomes a target, so its log is requested when it starts:
+// see earlyLog.
+//
 // Invariant: a position is saved only after the sink has accepted the lines before it, and it
 // excludes lines that a later stage still holds. If the process is killed before the position is
 // saved, the lines are read again with the same Origin.ID and At, so that a queue can drop the

@@ -154,6 +154,9 @@ func (f *follower) awaitWake(ctx context.Context, timeout <-chan time.Time) {
 // pollContainer inspects the container and reads its log: until the container stops if it is
 // running, and otherwise to the current end.
 func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
+	early := f.source.takeEarlyLog(f.id)
+	defer func() { f.finishEarlyLog(ctx, early, res) }()
+
 	requestCtx, done := context.WithTimeout(ctx, requestTimeout)
 	info, err := f.client.ContainerInspect(requestCtx, f.id, client.ContainerInspectOptions{})
 	done()
@@ -174,14 +177,7 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	defer f.finishRead()
 
 	begin := time.Now()
-	at := f.progress.acceptedPosition().startTime()
-	body, err := f.client.ContainerLogs(readCtx, f.id, client.ContainerLogsOptions{
-		ShowStdout: true,
-		ShowStderr: true,
-		Timestamps: true,
-		Follow:     follow,
-		Since:      fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
-	})
+	body, err := f.client.ContainerLogs(readCtx, f.id, newLogOptions(f.progress.acceptedPosition(), follow))
 	if err != nil && readCtx.Err() != nil { // the target was removed; the next poll reads the rest
 		return pollResult{followed: follow}
 	}
@@ -190,6 +186,7 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	}
 	defer body.Close()
 
+	f.finishEarlyLog(ctx, early, pollResult{})
 	f.reportResult(pollResult{}) // clear the problem now, because the response may last for days
 	n, err := f.readLog(ctx, readCtx, body, readOptions{terminal: settings.Tty, ended: !isRunning})
 	if readCtx.Err() != nil && ctx.Err() == nil { // the target was removed
@@ -198,6 +195,18 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 
 	progressed := n > 0 || time.Since(begin) > minHealthyDuration
 	return pollResult{followed: follow, progressed: progressed, err: err}
+}
+
+// newLogOptions returns the request for the lines from a position on.
+func newLogOptions(from position, follow bool) client.ContainerLogsOptions {
+	at := from.startTime()
+	return client.ContainerLogsOptions{
+		ShowStdout: true,
+		ShowStderr: true,
+		Timestamps: true,
+		Follow:     follow,
+		Since:      fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
+	}
 }
 
 // handleRequestError classifies a failed request, and deletes the position if the container no

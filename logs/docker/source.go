@@ -64,6 +64,7 @@ type Source struct {
 	positions *positionFile
 	followers map[string]*follower
 	progress  map[string]*progress // of followers, and of former followers with held lines
+	early     map[string]*earlyLog // of containers that have started and have no follower
 	listening bool                 // the event stream is open
 	polled    time.Time            // when the followers were last woken in the absence of events
 }
@@ -77,6 +78,7 @@ func New(cfg Config) *Source {
 		settings:  cell.New(cfg.Settings),
 		followers: map[string]*follower{},
 		progress:  map[string]*progress{},
+		early:     map[string]*earlyLog{},
 	}
 }
 
@@ -184,8 +186,13 @@ func (s *Source) runSession(ctx context.Context) {
 	wg.Go(func() {
 		dockerclient.Watch(ctx, set.Client, dockerclient.Watcher{
 			Listening: s.setListening,
-			Happened:  s.handleEvent,
-			Actions:   []events.Action{events.ActionStart, events.ActionDestroy},
+			Happened: func(id string, action events.Action) {
+				if action == events.ActionStart {
+					s.openEarly(ctx, wg, set.Client, id)
+				}
+				s.handleEvent(id, action)
+			},
+			Actions: []events.Action{events.ActionStart, events.ActionDestroy},
 		})
 	})
 

@@ -449,3 +449,29 @@ func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, 
 	}
 	return want
 }
+
+func TestContainerThatIsRemovedBeforeItBecomesATargetIsRead(t *testing.T) {
+	d, r := dockerfake.Start(t), newReceiver()
+	s := startSource(t, d, vfs.NewMem(), r)
+	eventually(t, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.listening })
+
+	for _, id := range []string{"job", "excluded"} {
+		d.Create(id, false, nil)
+		d.Run(id)
+
+		var l *earlyLog
+		eventually(t, func() bool { s.mu.Lock(); defer s.mu.Unlock(); l = s.early[id]; return l != nil })
+		<-l.opened
+
+		d.Write(id, dockerfake.Stdout, 1, "one\n")
+		d.Write(id, dockerfake.Stdout, 2, "two")
+		d.Stop(id)
+		d.Remove(id)
+	}
+
+	s.Update(Settings{Client: s.settings.Load().Client, Targets: targetsOf("job"), Next: r, Every: time.Minute})
+	r.await(t, "job/out", "one", "two")
+	if lines := r.copyLines("excluded/out"); len(lines) > 0 {
+		t.Errorf("forwarded %q of a container that is no target", lines)
+	}
+}

@@ -104,6 +104,11 @@ func (d *Daemon) Run(id string) { d.setRunning(id, true, "start") }
 // Stop stops a container.
 func (d *Daemon) Stop(id string) { d.setRunning(id, false, "die") }
 
+// RunBriefly starts and stops a container, so quickly that no request finds it running.
+func (d *Daemon) RunBriefly(id string) {
+	d.applyChange(func() { d.events = append(d.events, event{id, "start"}, event{id, "die"}) })
+}
+
 func (d *Daemon) setRunning(id string, running bool, action string) {
 	d.applyChange(func() {
 		c := d.containers[id]
@@ -163,19 +168,26 @@ func writeJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// serveContainers lists the running containers or, with the parameter all, every container.
+// serveContainers lists the running containers or, with the parameter all, every container. It
+// knows one filter, that for the status exited.
 func (d *Daemon) serveContainers(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := []any{}
+	wantsExited := strings.Contains(r.URL.Query().Get("filters"), `"exited"`)
 	for _, c := range d.containers {
-		if !c.running && r.URL.Query().Get("all") == "" {
+		if c.running == wantsExited && r.URL.Query().Get("all") == "" {
 			continue
+		}
+
+		address := c.address
+		if wantsExited {
+			address = ""
 		}
 		out = append(out, map[string]any{
 			"Id": c.id, "Names": []string{"/" + c.id}, "Labels": c.labels, "State": "running",
 			"HostConfig":      map[string]string{"NetworkMode": "bridge"},
-			"NetworkSettings": map[string]any{"Networks": map[string]any{"bridge": map[string]string{"NetworkID": "n1", "IPAddress": c.address}}},
+			"NetworkSettings": map[string]any{"Networks": map[string]any{"bridge": map[string]string{"NetworkID": "n1", "IPAddress": address}}},
 		})
 	}
 	writeJSON(w, out)
