@@ -142,7 +142,11 @@ func (t *timestampStage) parseTime(l *line) (int64, bool) {
 	}
 
 	l.countError(t.step, func() string {
-		return fmt.Sprintf("cannot parse the time %.40q with the format %q", v, t.cfg.Format)
+		problem := fmt.Sprintf("cannot parse the time %.40q with the format %q", v, t.cfg.Format)
+		if t.formats[0].NamesZone() {
+			problem += "; if the name of its zone is rare or ambiguous, set location"
+		}
+		return problem
 	})
 	return 0, false
 }

@@ -2,6 +2,7 @@ package syslog
 
 import (
 	"bytes"
+	"math"
 	"time"
 
 	"github.com/divvy-collector/divvy/logs/timestamps"
@@ -9,6 +10,9 @@ import (
 
 // maxSkew is how far a sender's clock may be ahead.
 const maxSkew = timestamps.MaxSkew
+
+// unknownOffset is the offset of a zone whose name is unknown.
+const unknownOffset time.Duration = math.MinInt64
 
 // A wallClock is a date and time without a zone, stored as UTC. Year 0 means no year.
 type wallClock struct{ time time.Time }
@@ -28,6 +32,13 @@ func (w wallClock) inLocation(loc *time.Location, now time.Time) time.Time {
 // only in UTC: many devices run on UTC in any location.
 func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
 	distance := func(t time.Time) time.Duration { return t.Sub(now).Abs() }
+
+	// A device may call its zone anything. It is taken for the local one only if that yields the present.
+	isUnknown := len(offsets) == 1 && offsets[0] == unknownOffset
+	if isUnknown {
+		offsets = nil
+	}
+
 	var best time.Time
 	for i, offset := range offsets {
 		t := w.inLocation(time.UTC, now.Add(offset)).Add(-offset)
@@ -45,7 +56,7 @@ func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
 		}
 	}
 
-	if best.Sub(now) > maxSkew {
+	if best.Sub(now) > maxSkew || (isUnknown && distance(best) > maxSkew) {
 		return noTime
 	}
 	return best.UnixNano()
@@ -72,10 +83,13 @@ func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
 		return nil, b
 	}
 
-	offsets, known := zoneOffsets[string(b[1:i])]
-	isZone := known || cisco
-	if b[i] == ':' && isZone {
+	offsets = timestamps.ZoneOffsets(string(b[1:i]))
+	known := offsets != nil
+	if b[i] == ':' && known {
 		return offsets, b[i:]
+	}
+	if b[i] == ':' && cisco {
+		return []time.Duration{unknownOffset}, b[i:]
 	}
 	if b[i] == ' ' && known {
 		if host, _, ok := cutField(b[i+1:]); ok && host[len(host)-1] != ':' {
@@ -114,55 +128,4 @@ func cutOffset(b []byte) (offset time.Duration, rest []byte, ok bool) {
 		offset = -offset
 	}
 	return offset, rest, true
-}
-
-// zoneOffsets maps common zone abbreviations to their UTC offsets. Some are ambiguous.
-var zoneOffsets = map[string][]time.Duration{
-	"ACDT": {630 * time.Minute},
-	"ACST": {570 * time.Minute},
-	"ADT":  {-3 * time.Hour},
-	"AEDT": {11 * time.Hour},
-	"AEST": {10 * time.Hour},
-	"AKDT": {-8 * time.Hour},
-	"AKST": {-9 * time.Hour},
-	"AST":  {-4 * time.Hour, 3 * time.Hour},
-	"AWST": {8 * time.Hour},
-	"BRT":  {-3 * time.Hour},
-	"BST":  {time.Hour},
-	"CDT":  {-5 * time.Hour},
-	"CEST": {2 * time.Hour},
-	"CET":  {time.Hour},
-	"CST":  {-6 * time.Hour, 8 * time.Hour},
-	"EDT":  {-4 * time.Hour},
-	"EEST": {3 * time.Hour},
-	"EET":  {2 * time.Hour},
-	"EST":  {-5 * time.Hour},
-	"GMT":  {0},
-	"HKT":  {8 * time.Hour},
-	"HST":  {-10 * time.Hour},
-	"ICT":  {7 * time.Hour},
-	"IDT":  {3 * time.Hour},
-	"IST":  {time.Hour, 2 * time.Hour, 330 * time.Minute},
-	"JST":  {9 * time.Hour},
-	"KST":  {9 * time.Hour},
-	"MDT":  {-6 * time.Hour},
-	"MEST": {2 * time.Hour},
-	"MESZ": {2 * time.Hour},
-	"MET":  {time.Hour},
-	"MEZ":  {time.Hour},
-	"MSK":  {3 * time.Hour},
-	"MST":  {-7 * time.Hour},
-	"NDT":  {-150 * time.Minute},
-	"NST":  {-210 * time.Minute},
-	"NZDT": {13 * time.Hour},
-	"NZST": {12 * time.Hour},
-	"PDT":  {-7 * time.Hour},
-	"PKT":  {5 * time.Hour},
-	"PST":  {-8 * time.Hour, 8 * time.Hour},
-	"SAST": {2 * time.Hour},
-	"SGT":  {8 * time.Hour},
-	"UTC":  {0},
-	"WEST": {time.Hour},
-	"WET":  {0},
-	"WIB":  {7 * time.Hour},
 }

@@ -4,10 +4,11 @@
 //
 // A time without a zone is in the location of the format, or else in UTC. One without a
 // year is in the past twelve months; see package timestamps. One without a date is the one
-// closest to now.
+// closest to now. A time whose zone name is unknown or ambiguous is rejected.
 package timestamps
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -24,9 +25,11 @@ type Format struct {
 	location *time.Location // nil: UTC, except for the names of the local zone
 	yearless bool           // the layout has a date, but no year
 	dateless bool           // the layout has neither
+
+	namesZone bool // see hasOnlyZoneName
 }
 
-// layouts holds the named layouts. They ignore the configured location.
+// layouts holds the named layouts. They use the configured location only for the name of a zone.
 var layouts = map[string]string{
 	"ANSIC":       time.ANSIC,
 	"UnixDate":    time.UnixDate,
@@ -71,9 +74,9 @@ func NewFormat(format, location string) (*Format, error) {
 		return f, nil
 	}
 
-	f.layout = format
-	if layout, named := layouts[format]; named {
-		f.layout = layout
+	f.layout = cmp.Or(layouts[format], format)
+	f.namesZone = hasOnlyZoneName(f.layout)
+	if layouts[format] != "" && !f.namesZone {
 		f.location = nil
 	}
 	if f.layout == time.RFC3339Nano {
@@ -115,23 +118,36 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 		return 0, false
 	}
 
-	if f.dateless {
-		y, m, d := now.In(t.Location()).Date()
-		t = findClosest(now, 1, func(i int) time.Time {
-			return time.Date(y, m, d+i, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
-		})
-	} else if f.yearless {
-		// A date some hours ahead comes from a wrong clock or zone. Receivers would reject
-		// it both in the future and in the previous year.
-		t = CompleteYear(t, t.Location(), now)
-		if t.Sub(now) > MaxSkew {
-			t = now
-		}
+	isZoneKnown := !f.namesZone || t.Location() == time.UTC || t.Location() == cmp.Or(f.location, time.Local)
+	if isZoneKnown {
+		t = f.completeDate(t, now)
+	} else if t, ok = f.resolveZone(t, now); !ok {
+		return 0, false
+	}
+
+	// A date some hours ahead comes from a wrong clock or zone. Receivers would reject
+	// it both in the future and in the previous year.
+	if f.yearless && !f.dateless && t.Sub(now) > MaxSkew {
+		t = now
 	}
 	return unixNano(t)
 }
 
-// parseLayout parses text. Without a location, a zone name such as CEST is that of the local zone.
+// completeDate adds the year or the date to t, if the layout lacks it.
+func (f *Format) completeDate(t, now time.Time) time.Time {
+	switch {
+	case f.dateless:
+		y, m, d := now.In(t.Location()).Date()
+		return findClosest(now, 1, func(i int) time.Time {
+			return time.Date(y, m, d+i, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
+		})
+	case f.yearless:
+		return CompleteYear(t, t.Location(), now)
+	}
+	return t
+}
+
+// parseLayout parses text. It knows the zone names of the location, or else of the local zone.
 func (f *Format) parseLayout(text string) (time.Time, error) {
 	if f.location == nil {
 		return time.Parse(f.layout, text)

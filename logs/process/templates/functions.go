@@ -4,12 +4,16 @@ import (
 	"crypto/sha256"
 	"crypto/sha3"
 	"encoding/hex"
+	"fmt"
 	"regexp"
 	"strings"
 	"sync"
 	"text/template"
+	"time"
 
 	"github.com/Masterminds/sprig/v3"
+
+	"github.com/divvy-collector/divvy/logs/timestamps"
 )
 
 // newFuncMap returns the functions available to templates.
@@ -34,6 +38,12 @@ func newFuncMap() template.FuncMap {
 		return hex.EncodeToString(sum[:])
 	}
 
+	all["mustToDate"] = parseDate
+	all["toDate"] = func(layout, text string) time.Time {
+		t, _ := parseDate(layout, text) // the zero time, as in sprig
+		return t
+	}
+
 	cache := &regexpCache{}
 	all["regexReplaceAll"] = func(expr, text, replacement string) (string, error) {
 		re, err := cache.get(expr)
@@ -50,6 +60,25 @@ func newFuncMap() template.FuncMap {
 		return re.ReplaceAllLiteralString(text, replacement), nil
 	}
 	return all
+}
+
+// parseDate is sprig's mustToDate, except that it does not read a foreign zone name as UTC.
+func parseDate(layout, text string) (time.Time, error) {
+	t, err := time.ParseInLocation(layout, text, time.Local)
+	if err != nil || t.Location() == time.Local {
+		return t, err
+	}
+
+	format, err := timestamps.NewFormat(layout, "")
+	if err != nil || !format.NamesZone() {
+		return t, err
+	}
+
+	ns, ok := format.Parse([]byte(text), time.Now())
+	if !ok {
+		return time.Time{}, fmt.Errorf("the zone of %q is unknown or ambiguous", text)
+	}
+	return time.Unix(0, ns), nil
 }
 
 // A regexpCache caches compiled expressions, because a template usually uses the same one for every
