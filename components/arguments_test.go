@@ -144,6 +144,11 @@ var undocumentedDefaults = map[string]string{
 	"pyroscope.scrape argument . job_name":                        "",                    // the same
 	"otelcol.exporter.prometheus argument . include_scope_labels": "<nil>",               // has an effect only where it is written
 	"prometheus.scrape argument . scrape_fallback_protocol":       "PrometheusText0.0.4", // spelled as a Go constant
+
+	// Without the argument, lines keep their recent timestamps.
+	"loki.source.api argument . use_incoming_timestamp":         "<nil>",
+	"loki.source.awsfirehose argument . use_incoming_timestamp": "<nil>",
+	"loki.source.heroku argument . use_incoming_timestamp":      "<nil>",
 }
 
 // An empty block has the documented defaults.

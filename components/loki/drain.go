@@ -21,7 +21,7 @@ import (
 type drainArguments struct {
 	ForwardTo        []Receiver          `alloy:"forward_to,attr"`
 	RelabelRules     args.RuleSet        `alloy:"relabel_rules,attr,optional"`
-	IncomingTime     bool                `alloy:"use_incoming_timestamp,attr,optional"`
+	IncomingTime     *bool               `alloy:"use_incoming_timestamp,attr,optional"`
 	GracefulShutdown time.Duration       `alloy:"graceful_shutdown_timeout,attr,optional"`
 	HTTP             adapter.ServerHTTP  `alloy:"http,block,optional"`
 	GRPC             *adapter.ServerGRPC `alloy:"grpc,block,optional"` // no effect: see adapter.ServerGRPC
@@ -68,7 +68,8 @@ func (d drain) applyArguments(a drainArguments, route logsource.Route) error {
 
 	route.Next = logs.Fanout(Sinks(a.ForwardTo))
 	route.Rules = args.Rules(a.RelabelRules)
-	route.IncomingTime = a.IncomingTime
+	route.IncomingTime = a.IncomingTime != nil && *a.IncomingTime
+	route.RecentTime = a.IncomingTime == nil
 	d.source.SetRoute(route)
 	return nil
 }

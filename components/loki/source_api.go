@@ -36,7 +36,7 @@ type apiArguments struct {
 
 	Labels       map[string]string `alloy:"labels,attr,optional"`                 // added to every line
 	RelabelRules args.RuleSet      `alloy:"relabel_rules,attr,optional"`          // not for raw lines
-	IncomingTime bool              `alloy:"use_incoming_timestamp,attr,optional"` // not for raw lines
+	IncomingTime *bool             `alloy:"use_incoming_timestamp,attr,optional"` // not for raw lines
 
 	// MaxMessage limits the size of a body, both compressed and decompressed. 0 selects the
 	// default.
@@ -119,7 +119,8 @@ func (s *sourceAPI) buildConfig(a apiArguments) receive.Config {
 		Labels:       a.Labels,
 		Rules:        args.Rules(a.RelabelRules),
 		MaxBytes:     int(a.MaxMessage),
-		IncomingTime: a.IncomingTime,
+		IncomingTime: a.IncomingTime != nil && *a.IncomingTime,
+		RecentTime:   a.IncomingTime == nil,
 		Log:          s.env.Log,
 		Registry:     s.env.Registry,
 		Live:         s.env.Live,

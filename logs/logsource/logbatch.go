@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/timestamps"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -31,6 +32,7 @@ type Route struct {
 	Labels         map[string]string // of every line; the rules see them
 	Rules          []*relabel.Config
 	IncomingTime   bool // lines keep the timestamps of their sender
+	RecentTime     bool // lines keep those that a timestamps.Retainer accepts
 	RulesSetTenant bool // the rules may change __tenant_id__
 }
 
@@ -74,6 +76,7 @@ type Batch struct {
 	stream  *logs.Stream // nil: the rules drop the following lines
 	entries []logs.Entry
 	bytes   int
+	times   timestamps.Retainer
 	skipped accounting.Entry // is counted on success, so that a retry does not count it again
 	err     error
 }
@@ -149,8 +152,15 @@ func (b *Batch) Add(line []byte, sent time.Time) {
 		Origin: b.Origin,
 		At:     b.Position,
 	}
-	if !b.route.IncomingTime || e.Time <= 0 || !time.Unix(0, e.Time).Equal(sent) {
-		e.Time = b.source.clock.Take(time.Now().UnixNano(), 1)
+
+	now := time.Now().UnixNano()
+	isValid := e.Time > 0 && time.Unix(0, e.Time).Equal(sent)
+	isKept := isValid && b.route.IncomingTime
+	if isValid && b.route.RecentTime {
+		e.Time, isKept = b.times.Retain(e.Time, now)
+	}
+	if !isKept {
+		e.Time = b.source.clock.Take(now, 1)
 	}
 
 	b.entries = append(b.entries, e)

@@ -108,12 +108,11 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 			return nil
 		}
 
-		if in.config.IncomingTime && len(at) > 0 {
-			e.Time, err = strconv.ParseInt(unsafeString(at), 10, 64)
-			if err != nil {
-				in.rejectLine(fmt.Errorf("the time %q is not in nanoseconds", truncateText(at)))
-				return nil
-			}
+		if sent, err := strconv.ParseInt(unsafeString(at), 10, 64); err == nil {
+			e.Time = sent
+		} else if in.config.IncomingTime && len(at) > 0 {
+			in.rejectLine(fmt.Errorf("the time %q is not in nanoseconds", truncateText(at)))
+			return nil
 		}
 		return in.addLine(e)
 	})

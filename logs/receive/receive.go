@@ -58,8 +58,9 @@ type Config struct {
 	Rules    []*relabel.Config // must be valid; not applied to raw lines
 	MaxBytes int               // limits a body, both compressed and decompressed
 
-	// IncomingTime keeps the sender's timestamps. Otherwise a line gets its arrival time.
-	IncomingTime bool
+	// IncomingTime keeps the sender's timestamps. RecentTime keeps those that a timestamps.Retainer
+	// accepts. Other lines get their arrival time.
+	IncomingTime, RecentTime bool
 
 	// Update ignores these fields. Each may be nil.
 	Log      *slog.Logger

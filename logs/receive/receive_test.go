@@ -330,3 +330,25 @@ func (f sinkFunc) Append(_ context.Context, list []logs.Entry) error {
 	f(list)
 	return nil
 }
+
+func TestRepeatedRequestKeepsItsRecentTimes(t *testing.T) {
+	next := &recorder{}
+	r := New(Config{Next: next, MaxBytes: 1 << 20, RecentTime: true})
+	now := time.Now().UnixNano()
+	sent := now - int64(time.Minute)
+	body := fmt.Sprintf(`{"streams":[{"stream":{"a":"b"},"values":[["%d","x"],["%[1]d","x"],["1","old"],["soon","bad"],["%d","ahead"]]}]}`,
+		sent, now+int64(time.Hour))
+
+	for range 2 {
+		next.times = nil
+		post(t, r, PathPush, header("Content-Type", "application/json"), []byte(body))
+		if len(next.times) != 5 || next.times[0] != sent || next.times[1] != sent+1 {
+			t.Fatalf("lines that were sent at %d have the times %d", sent, next.times)
+		}
+		for _, at := range next.times[2:] {
+			if at < now || at > time.Now().UnixNano() {
+				t.Errorf("%d is not the arrival time", at)
+			}
+		}
+	}
+}

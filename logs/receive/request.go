@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/logsource"
+	"github.com/divvy-collector/divvy/logs/timestamps"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -55,6 +56,7 @@ type request struct {
 	list       *[]logs.Entry         // lines not yet forwarded
 	accepted   int                   // lines that the sink has accepted
 	rejections rejectionList
+	times      timestamps.Retainer
 
 	// Later components may repeat the labels for each line. These are their bytes.
 	expanded        int64 // of all lines
@@ -206,12 +208,7 @@ func (in *request) flush() error {
 	}
 
 	in.receiver.memory.Throttle(len(list) * streamBytes)
-	at := in.receiver.clock.Take(time.Now().UnixNano(), len(list))
-	for i := range list {
-		if !in.config.IncomingTime || list[i].Time == noTimestamp {
-			list[i].Time = at + int64(i)
-		}
-	}
+	in.assignTimes(list)
 
 	err := in.receiver.forwardLines(in.ctx, list)
 	if err == nil {
@@ -222,6 +219,21 @@ func (in *request) flush() error {
 	*in.list = list[:0]
 	in.pendingExpanded = 0
 	return err
+}
+
+// assignTimes replaces the times of the sender that are not to be kept.
+func (in *request) assignTimes(list []logs.Entry) {
+	at := in.receiver.clock.Take(time.Now().UnixNano(), len(list))
+	for i := range list {
+		e := &list[i]
+		isKept := in.config.IncomingTime && e.Time != noTimestamp
+		if in.config.RecentTime {
+			e.Time, isKept = in.times.Retain(e.Time, at)
+		}
+		if !isKept {
+			e.Time = at + int64(i)
+		}
+	}
 }
 
 // addMeta adds a pair to the metadata of the next line. The bytes are not copied until finishMeta.
