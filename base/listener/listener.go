@@ -33,6 +33,8 @@ type Config struct {
 	OneWay         bool               // the protocol has no responses, so a server that stops closes its direction at once
 	Memory         *memory.Account    // connections wait while the budget is exhausted; may be nil
 	TLS            func() *tls.Config // called for each connection; nil, or a nil result: no TLS
+	PassesOn       bool               // the function of ServeConnections handles ErrReplaced
+	Security       any                // the settings behind TLS; a change ends the connections of ServeConnections
 	Report         func(error)        // gets errors of Accept that are retried, and then nil; may be nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
@@ -20,43 +21,88 @@ const (
 )
 
 // ServeConnections calls serve in a goroutine for each connection, and closes it afterwards. When
-// ctx is done, each connection is read until its sender pauses, for at most grace. The function
-// closes l, and returns when all calls have.
+// ctx is done and the socket has a successor, the connections return ErrReplaced: see Config.PassesOn.
+// Otherwise each is read until its sender pauses. Both take at most grace. The function closes l, and
+// returns when all calls have.
 func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, serve func(net.Conn)) {
 	expired, cancel := WithGrace(ctx, max(grace, 2*drainTimeout))
 	defer cancel()
 
+	s := &streamServer{listener: l, expired: expired, serve: serve, hasSuccessor: sync.OnceValue(l.ref.hasSuccessor)}
 	connections := supervise.NewGroup(ctx)
 	defer connections.Wait()
 
 	defer l.Close()
+	defer s.hasSuccessor() // its result is valid only while l is open
 	defer context.AfterFunc(expired, func() { l.Close() })()
 	defer context.AfterFunc(ctx, func() {
 		// The connections that wait in the kernel may have sent data, which closing would discard.
 		_ = l.socket.(interface{ SetDeadline(time.Time) error }).SetDeadline(l.ref.drainDeadline())
 	})()
 
+	connections.Go(func() {
+		for ctx.Err() == nil && l.open.Err() == nil {
+			left, more := l.ref.takeStreams()
+			for _, c := range left {
+				connections.Go(func() { s.serveStream(ctx, c) })
+			}
+
+			select {
+			case <-more:
+			case <-l.open.Done():
+			case <-ctx.Done():
+			}
+		}
+	})
+
 	for {
 		raw, err := l.accept()
 		if err != nil {
 			return
 		}
+		connections.Go(func() { s.serveStream(ctx, &stream{Conn: l.addTLS(raw), raw: raw, security: l.cfg.Security}) })
+	}
+}
 
-		connections.Go(func() {
-			c := l.addTLS(raw)
-			defer countClosed(ctx, c)
-			defer c.Close()
+// A streamServer is a call of ServeConnections.
+type streamServer struct {
+	listener     *Listener
+	expired      context.Context // done at the end of the grace period
+	serve        func(net.Conn)
+	hasSuccessor func() bool // for calls after the server has been stopped
+}
 
-			defer context.AfterFunc(ctx, func() {
-				raw.drain()
-				if l.cfg.OneWay { // the sender notices it, and its last lines are still read
-					_ = raw.CloseWrite()
-				}
-			})()
-			defer context.AfterFunc(expired, func() { raw.Close() })()
+// serveStream serves a connection, and then closes it or leaves it to the next server.
+func (s *streamServer) serveStream(ctx context.Context, c *stream) {
+	l := s.listener
+	expired := s.expired
+	if !l.isAdmitted(c) { // the sender has to connect again, with the new settings
+		var cancel context.CancelFunc
+		expired, cancel = context.WithTimeout(expired, discardTimeout)
+		defer cancel()
+		c.drain(l.cfg.OneWay)
+	}
 
-			callWithRecover(ctx, func() { serve(c) })
-		})
+	stopped := make(chan struct{})
+	cancelStop := context.AfterFunc(ctx, func() {
+		defer close(stopped)
+		if l.cfg.PassesOn && l.isAdmitted(c) && s.hasSuccessor() {
+			c.interrupt()
+		} else {
+			c.drain(l.cfg.OneWay)
+		}
+	})
+	cancelClose := context.AfterFunc(expired, func() { c.raw.Close() })
+
+	callWithRecover(ctx, func() { s.serve(c) })
+
+	if !cancelStop() {
+		<-stopped
+	}
+	isOpen := cancelClose()
+	if !isOpen || !c.isPassedOn || !l.ref.leaveStream(c) {
+		c.Close()
+		countClosed(ctx, c.Conn)
 	}
 }
 

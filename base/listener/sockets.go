@@ -7,6 +7,7 @@
 // Follow runs a server for each address of the configuration, and Retry waits for a busy port.
 // Each server has its own descriptor of a socket. During a reload the old and the new server
 // therefore share the socket, and the kernel keeps connections and datagrams between the two.
+// ServeConnections also passes its open connections to the new server.
 //
 // Invariant: an address that stays in the configuration refuses no connection.
 // Invariant: connections and queued datagrams are bounded, and a panic while one of them is served
@@ -56,6 +57,9 @@ type Sockets struct {
 type socket struct {
 	file  *os.File // servers get duplicates of it
 	users int
+
+	left    []*stream     // by a server for its successor
+	hasLeft chan struct{} // closed and replaced when left grows
 }
 
 // Retain keeps the sockets for which keep returns true open while they have no server. It replaces
@@ -95,6 +99,9 @@ func (s *Sockets) closeIfUnusedLocked(a Address) {
 		return
 	}
 
+	for _, c := range s.open[a].left {
+		c.raw.Close()
+	}
 	s.open[a].file.Close()
 	delete(s.open, a)
 	if a.isPath() {
@@ -192,7 +199,7 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	if s.open == nil {
 		s.open = map[Address]*socket{}
 	}
-	s.open[a] = &socket{file: file}
+	s.open[a] = &socket{file: file, hasLeft: make(chan struct{})}
 	return nil
 }
 

@@ -141,6 +141,7 @@ func (l *syslogListener) buildConfig(env component.Env, m *syslog.Metrics) syslo
 		Address:      l.Address,
 		UDP:          l.Protocol == "udp",
 		Idle:         l.Idle,
+		TLSSettings:  l.TLS,
 		Format:       syslog.Format{Kind: syslog.Kind(l.Format), Null: l.Raw != nil && l.Raw.Null},
 		MaxMessage:   l.MaxMessage,
 		Labels:       l.Labels,

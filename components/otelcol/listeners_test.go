@@ -172,3 +172,20 @@ func TestAnInvalidItemOfOTLPInJSONAffectsOnlyItself(t *testing.T) {
 	}
 	b.awaitTexts(`"name":"first"`, `"name":"last"`)
 }
+
+func TestReloadKeepsAConnectionWithinALine(t *testing.T) {
+	b := newBackend(t)
+	config := func(size int) string {
+		const receiver = `otelcol.receiver.tcplog "x" { listen_address = IN; max_log_size = "%dMiB"; output { logs = OUT } }`
+		return b.buildConfig("", "", fmt.Sprintf(receiver, size))
+	}
+	n := startNode(t, t.TempDir(), config(1))
+	conn := dialWhenListening(t, b.in)
+	defer conn.Close()
+
+	io.WriteString(conn, "before\nacr")
+	b.awaitTexts(`"before"`)
+	n.load(config(2))
+	io.WriteString(conn, "oss\nafter\n")
+	b.awaitTexts(`"across"`, `"after"`)
+}

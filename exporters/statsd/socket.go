@@ -75,7 +75,8 @@ func (s socketServer) serve(ctx context.Context) error {
 	r := s.receiver
 	settings := s.receiver.loadSettings()
 	if s.socket.Network == "tcp" {
-		l, err := r.sockets.Listen(ctx, listener.Config{Address: s.Address(), OneWay: true, Memory: settings.Memory})
+		cfg := listener.Config{Address: s.Address(), OneWay: true, PassesOn: true, Memory: settings.Memory}
+		l, err := r.sockets.Listen(ctx, cfg)
 		if err == nil {
 			r.setProblem(s.socket, nil)
 			listener.ServeConnections(ctx, l, drainTimeout, func(c net.Conn) { r.readConnection(ctx, c) })
@@ -116,7 +117,7 @@ func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	r.stats.connections.Inc()
 	lines := bufio.NewScanner(c)
 	lines.Buffer(nil, maxLineBytes)
-	lines.Split(listener.ReserveLines(ctx, &reserved, bufio.ScanLines))
+	lines.Split(listener.ReserveLines(ctx, &reserved, listener.PassOnLines(c, bufio.ScanLines)))
 
 	for lines.Scan() {
 		r.handleLine(lines.Text())

@@ -57,6 +57,8 @@ type Config struct {
 	TLS     func() (*tls.Config, error) // nil: none; called for each connection
 	Idle    time.Duration               // after which a connection is closed; 0: never
 
+	TLSSettings any // see listener.Config.Security
+
 	Format     Format
 	MaxMessage int               // bytes; longer messages are truncated
 	Labels     map[string]string // of every line

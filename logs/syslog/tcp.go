@@ -2,7 +2,6 @@ package syslog
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -24,9 +23,16 @@ const (
 
 // serveTCP serves connections until ctx is done. graceCtx bounds the forwarding of their lines.
 func (l *Listener) serveTCP(ctx, graceCtx context.Context) error {
-	cfg := listener.Config{Address: l.Address(), OneWay: true, Memory: l.cfg.Memory, Report: l.reportAccept}
+	cfg := listener.Config{
+		Address:  l.Address(),
+		OneWay:   true,
+		PassesOn: true,
+		Memory:   l.cfg.Memory,
+		Report:   l.reportAccept,
+	}
 	if l.cfg.TLS != nil {
 		cfg.TLS = listener.ReloadTLS(l.cfg.TLS, l.cfg.Log.Warn)
+		cfg.Security = l.cfg.TLSSettings
 	}
 	socket, err := l.cfg.Sockets.Listen(ctx, cfg)
 	if err != nil {
@@ -53,15 +59,10 @@ func (l *Listener) reportAccept(err error) {
 
 // finishHandshake reports whether a connection can be read.
 func (l *Listener) finishHandshake(ctx context.Context, conn net.Conn) bool {
-	secure, ok := conn.(*tls.Conn)
-	if !ok {
-		return true
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 
-	err := secure.HandshakeContext(ctx)
+	err := listener.Handshake(ctx, conn)
 	if err != nil {
 		level := slog.LevelWarn
 		if errors.Is(err, io.EOF) { // a probe of the port
@@ -92,6 +93,10 @@ func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 			_ = conn.SetReadDeadline(time.Now().Add(l.cfg.Idle))
 		}
 		got, err := conn.Read(buf[n:])
+		if errors.Is(err, listener.ErrReplaced) {
+			listener.PassOn(conn, buf[:n])
+			return
+		}
 		n += got
 		atEOF = err != nil
 

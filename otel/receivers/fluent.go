@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -84,11 +85,11 @@ func (r *fluentReceiver) Start(ctx context.Context, h component.Host) error {
 
 	if path, isUnix := strings.CutPrefix(r.endpoint, "unix://"); isUnix || strings.HasPrefix(path, "/") {
 		unix := listener.Address{Network: "unix", Address: path}
-		return r.ServeConnections(listener.Config{Address: unix}, nil, r.serveConnection)
+		return r.ServeConnections(listener.Config{Address: unix, PassesOn: true}, nil, r.serveConnection)
 	}
 
 	tcp := listener.Address{Network: "tcp", Address: r.endpoint}
-	if err := r.ServeConnections(listener.Config{Address: tcp}, nil, r.serveConnection); err != nil {
+	if err := r.ServeConnections(listener.Config{Address: tcp, PassesOn: true}, nil, r.serveConnection); err != nil {
 		return err
 	}
 
@@ -107,12 +108,40 @@ func (r *fluentReceiver) serveConnection(conn net.Conn) {
 	r.opened.Add(ctx, 1)
 	defer r.closed.Add(ctx, 1)
 
-	in := newFluentReader(conn)
-	for in.waitForMessage() == nil {
+	source := &messageSource{conn: conn}
+	in := newFluentReader(source)
+	for !source.isReplaced && in.waitForMessage() == nil {
+		source.isInMessage = true
 		if err := r.serveMessage(ctx, conn, in); err != nil {
 			return
 		}
+		source.isInMessage = false
 		_ = conn.SetDeadline(time.Time{})
+	}
+
+	if source.isReplaced {
+		rest, _ := in.in.R.Peek(in.in.R.Buffered())
+		listener.PassOn(conn, rest)
+	}
+}
+
+// A messageSource reads a connection, and completes a message even if its server is replaced.
+type messageSource struct {
+	conn                    net.Conn
+	isInMessage, isReplaced bool
+}
+
+func (s *messageSource) Read(p []byte) (int, error) {
+	for {
+		n, err := s.conn.Read(p)
+		s.isReplaced = s.isReplaced || errors.Is(err, listener.ErrReplaced)
+
+		// The listener interrupts with a deadline, and closes the connection after its grace period.
+		isInterrupted := errors.Is(err, listener.ErrReplaced) || (s.isReplaced && errors.Is(err, os.ErrDeadlineExceeded))
+		if !isInterrupted || !s.isInMessage {
+			return n, err
+		}
+		_ = s.conn.SetReadDeadline(time.Time{})
 	}
 }
 

@@ -90,7 +90,7 @@ func (in *input) Start(operator.Persister) error {
 
 	if in.cfg.udp == nil {
 		address := listener.Address{Network: "tcp", Address: in.settings.ListenAddress}
-		socket := listener.Config{Address: address, OneWay: true}
+		socket := listener.Config{Address: address, OneWay: true, PassesOn: true}
 		return in.cfg.servers.ServeConnections(socket, in.settings.TLS, in.readConnection)
 	}
 
@@ -122,7 +122,7 @@ func (in *input) readPacket(socket net.PacketConn, data []byte, from net.Addr) {
 
 func (in *input) readConnection(conn net.Conn) {
 	if !in.settings.OneLogPerPacket {
-		in.readLines(conn, in.split, conn.LocalAddr(), conn.RemoteAddr())
+		in.readLines(conn, listener.PassOnLines(conn, in.split), conn.LocalAddr(), conn.RemoteAddr())
 		return
 	}
 
@@ -134,12 +134,14 @@ func (in *input) readConnection(conn net.Conn) {
 		}
 		return 0, nil, nil
 	}
-	in.readLines(io.LimitReader(conn, int64(limit)), splitAtEnd, conn.LocalAddr(), conn.RemoteAddr())
-	_, _ = io.Copy(io.Discard, conn)
+	first := io.LimitReader(conn, int64(limit))
+	if !in.readLines(first, listener.PassOnLines(conn, splitAtEnd), conn.LocalAddr(), conn.RemoteAddr()) {
+		_, _ = io.Copy(io.Discard, conn)
+	}
 }
 
 // readLines emits the lines of r. It reserves memory before growing its buffer.
-func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.Addr) {
+func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.Addr) (isReplaced bool) {
 	reserved := in.cfg.servers.Memory().ReserveForConnection()
 	defer reserved.Release()
 
@@ -151,13 +153,15 @@ func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.A
 	}
 
 	err := lines.Err()
-	isClosed := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
+	isReplaced = errors.Is(err, listener.ErrReplaced)
+	isClosed := isReplaced || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
 	if errors.Is(err, bufio.ErrTooLong) { // other errors, such as a reset by a probe, lose no line
 		in.cfg.servers.CountMessage(peer, errors.New("a line is longer than max_log_size, so its connection was closed"))
 	}
 	if err != nil && !isClosed {
 		in.Logger().Error("cannot read the sender's lines", zap.Stringer("peer", peer), zap.Error(err))
 	}
+	return isReplaced
 }
 
 func (in *input) emitLine(line []byte, local, peer net.Addr) {

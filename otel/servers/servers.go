@@ -81,6 +81,8 @@ func (s *Servers) listen(
 ) (*listener.Listener, error) {
 	cfg.Memory = s.Memory()
 	if tlsConfig != nil {
+		cfg.Security = *tlsConfig
+
 		var err error
 		cfg.TLS, err = s.followTLS(*tlsConfig, protocols...)
 		if err != nil {
