@@ -10,10 +10,13 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 )
 
+// A sendFunc passes data to a target.
+type sendFunc[D any] = func(*Gate, context.Context, D) error
+
 // fanOut sends data to all targets. Targets may modify data, so the last one gets the original and
 // the others get copies.
 func fanOut[D interface{ CopyTo(D) }](
-	ctx context.Context, data D, empty func() D, to []*Gate, send func(*Gate, context.Context, D) error,
+	ctx context.Context, data D, empty func() D, to []*Gate, send sendFunc[D],
 ) error {
 	if len(to) > 1 {
 		reserved, err := memory.ReserveCopy(ctx) // one copy exists at a time
@@ -23,6 +26,7 @@ func fanOut[D interface{ CopyTo(D) }](
 		defer reserved.Release()
 	}
 
+	send = skipAccepted(ctx, send)
 	var errs []error
 	for i, target := range to {
 		part := data

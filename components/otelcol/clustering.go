@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"context"
 	"reflect"
+	"time"
 
+	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/cluster/singleton"
+	"github.com/divvy-collector/divvy/otel/instrument"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -21,7 +25,7 @@ func isClustered(args any) bool {
 }
 
 // A singleInstance is an instance that runs on only one node if its clustering block is enabled. A new
-// owner starts without any state of the previous one.
+// owner gets the positions of the previous one, and no other state.
 type singleInstance struct {
 	instance *instance
 	env      kinds.Env
@@ -42,12 +46,34 @@ func newSingleton(env kinds.Env, i *instance, args any) *singleInstance {
 	return s
 }
 
-func (s *singleInstance) runInstance(ctx context.Context, _ *singleton.Turn) []byte {
+// checkpointInterval is how often the positions are offered to the successors, for the case of a crash.
+const checkpointInterval = time.Second
+
+func (s *singleInstance) runInstance(ctx context.Context, turn *singleton.Turn) []byte {
+	positions := s.instance.positions
+	if positions == nil {
+		s.runUntilDone(ctx)
+		return nil
+	}
+
+	positions.AdoptVersions(turn.State, instrument.NewZapLogger(s.env.Log))
+	copying := supervise.NewGroup(ctx)
+	copying.Go(func() {
+		for backoff.Sleep(ctx, checkpointInterval) {
+			turn.Copy(positions.EncodeVersions())
+		}
+	})
+
+	s.runUntilDone(ctx)
+	copying.Wait()
+	return positions.EncodeVersions()
+}
+
+func (s *singleInstance) runUntilDone(ctx context.Context) {
 	if err := s.instance.Run(ctx); err != nil {
 		s.instance.Fail(err)
 		<-ctx.Done()
 	}
-	return nil
 }
 
 // Run runs the instance whenever this node owns it, until ctx is done.

@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/receivers"
 	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -31,6 +32,8 @@ type instance struct {
 	outlet *otel.Outlet
 	runner *runner.Runner
 	last   instanceSpec
+
+	positions *receivers.Positions // nil unless the kind has a reader
 
 	hasRun atomic.Bool // a start has succeeded
 }
@@ -65,7 +68,7 @@ func (k *kind) buildSpec(args any) (runner.Blueprint, instanceSpec, otel.Targets
 	if k.isAdded {
 		p.addedKind = k.name
 	}
-	return runner.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
+	return runner.Blueprint{Config: cfg, Extensions: p.extensions, Schedule: findSchedule(cfg)}, p, to, err
 }
 
 func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error) {
@@ -78,6 +81,10 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 	i.outlet.Set(to)
 
 	factory := k.factory
+	if k.reader != nil {
+		i.positions = receivers.NewPositions(env.Dir)
+		factory = k.bindReader(i.positions)
+	}
 	if k.delegatesDeltas {
 		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
 	}

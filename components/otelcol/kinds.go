@@ -27,6 +27,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
+	"go.opentelemetry.io/collector/receiver"
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/otel/batch"
@@ -63,6 +64,9 @@ type kind struct {
 	isAdded        bool                // comes from a user's program, so its side effects and the meaning of its settings are unknown
 	isSingleton    bool                // has a clustering block: see singleInstance
 
+	// reader replaces factory for a receiver that can read again.
+	reader func(*receivers.Positions) receiver.Factory
+
 	delegatesDeltas bool // has a deltaBypass
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
@@ -72,7 +76,6 @@ type kind struct {
 func listCollectorKinds() []*kind {
 	setFeatureGates()
 
-	openedFiles := new(sync.Map)
 	return append([]*kind{
 		{name: "otelcol.auth.basic", factory: adaptFactory(newBasicAuthFactory)},
 		{name: "otelcol.auth.bearer", factory: adaptFactory(bearertokenauthextension.NewFactory)},
@@ -90,7 +93,7 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory), holdsData: true},
 		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
-		{name: "otelcol.exporter.file", factory: func() component.Factory { return exporters.File(openedFiles) }},
+		{name: "otelcol.exporter.file", factory: exporters.File},
 		{
 			name:     "otelcol.exporter.kafka",
 			factory:  exporters.Kafka,
@@ -151,10 +154,10 @@ func listCollectorKinds() []*kind {
 }
 
 func listReceiverKinds() []*kind {
-	return []*kind{
+	all := []*kind{
 		{
 			name:     "otelcol.receiver.filelog",
-			factory:  adaptFactory(receivers.FileLog),
+			reader:   receivers.FileLog,
 			traits:   kinds.OnlyReads,
 			compiles: true,
 			isClient: true,
@@ -172,7 +175,7 @@ func listReceiverKinds() []*kind {
 		{name: "otelcol.receiver.jaeger", factory: adaptFactory(receivers.Jaeger)},
 		{
 			name:     "otelcol.receiver.journald",
-			factory:  adaptFactory(receivers.Journald),
+			reader:   receivers.Journald,
 			traits:   kinds.OnlyReads,
 			compiles: true,
 			isClient: true,
@@ -186,7 +189,7 @@ func listReceiverKinds() []*kind {
 		},
 		{
 			name:        "otelcol.receiver.k8sobjects",
-			factory:     adaptFactory(receivers.KubernetesObjects),
+			reader:      newObjectsFactory,
 			check:       checkObjects,
 			traits:      kinds.OnlyReads,
 			isClient:    true,
@@ -206,6 +209,19 @@ func listReceiverKinds() []*kind {
 		{name: "otelcol.receiver.tcplog", factory: adaptFactory(receivers.TCPLog), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: adaptFactory(receivers.Zipkin)},
 	}
+
+	for _, k := range all {
+		if k.reader != nil {
+			k.factory = k.bindReader(receivers.NewPositions("")) // for validation, which starts no receiver
+			k.traits |= kinds.StoresPositions
+		}
+	}
+	return all
+}
+
+// bindReader returns the factory of a receiver that keeps its progress in p.
+func (k *kind) bindReader(p *receivers.Positions) func() component.Factory {
+	return func() component.Factory { return k.reader(p) }
 }
 
 // adaptFactory converts the result type of f to component.Factory.

@@ -3,13 +3,43 @@ package otelcol
 import (
 	"errors"
 	"maps"
+	"net"
+	"net/http"
+	"os"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 
+	"go.opentelemetry.io/collector/receiver"
+	"k8s.io/client-go/rest"
+
+	"github.com/divvy-collector/divvy/otel/receivers"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
+
+func newObjectsFactory(p *receivers.Positions) receiver.Factory {
+	return receivers.KubernetesObjects(p, loadObjectsAPI)
+}
+
+// loadObjectsAPI returns the API server of otelcol.receiver.k8sobjects, as the Collector chooses it.
+func loadObjectsAPI(auth, context string) (api *rest.Config, err error) {
+	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
+	switch {
+	case auth == "kubeConfig":
+		api, err = loadKubeconfigContext(context)
+	case auth == "none" && host != "":
+		api = &rest.Config{Host: "https://" + net.JoinHostPort(host, port), Insecure: true}
+	default:
+		api, err = rest.InClusterConfig()
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	api.Proxy = http.ProxyURL(nil)
+	return api, nil
+}
 
 // rejectLeaderElector is the conversion of k8s_leader_elector. The argument exists so that a
 // converted configuration gets this error.

@@ -59,7 +59,12 @@ var apiResponses = map[string]string{
 // settings, the Collector's client would change http.DefaultTransport while others use it.
 func startAPIServer(t *testing.T) *apiServer {
 	s := &apiServer{}
-	server := httptest.NewTLSServer(s)
+	serveAPI(t, s)
+	return s
+}
+
+func serveAPI(t *testing.T, handler http.Handler) {
+	server := httptest.NewTLSServer(handler)
 	t.Cleanup(server.Close)
 
 	file := filepath.Join(t.TempDir(), "kubeconfig")
@@ -67,7 +72,6 @@ func startAPIServer(t *testing.T) *apiServer {
 		"clusters": [{"name": "a", "cluster": {"server": %q, "insecure-skip-tls-verify": true}}],
 		"contexts": [{"name": "a", "context": {"cluster": "a"}}]}`, server.URL))
 	t.Setenv("KUBECONFIG", file)
-	return s
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"iter"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 	"go.opentelemetry.io/collector/component"
@@ -22,31 +21,23 @@ import (
 )
 
 // File returns the factory of an exporter for files in the Collector's formats. The Collector's
-// exporter acknowledges buffered data and truncates its file at each reload. Without append and
-// rotation, this one truncates only a file that is not in opened, which must live as long as the
-// process.
-func File(opened *sync.Map) component.Factory {
+// exporter acknowledges buffered data and truncates its file at each start. This one always appends.
+func File() component.Factory {
 	return exporter.NewFactory(component.MustNewType("file"), newFileConfig,
-		exporter.WithLogs(createFileExporter[exporter.Logs](opened), component.StabilityLevelBeta),
-		exporter.WithMetrics(createFileExporter[exporter.Metrics](opened), component.StabilityLevelBeta),
-		exporter.WithTraces(createFileExporter[exporter.Traces](opened), component.StabilityLevelBeta))
+		exporter.WithLogs(createFileExporter[exporter.Logs], component.StabilityLevelBeta),
+		exporter.WithMetrics(createFileExporter[exporter.Metrics], component.StabilityLevelBeta),
+		exporter.WithTraces(createFileExporter[exporter.Traces], component.StabilityLevelBeta))
 }
 
-func createFileExporter[E any](opened *sync.Map) func(context.Context, exporter.Settings, component.Config) (E, error) {
-	return func(_ context.Context, _ exporter.Settings, cfg component.Config) (_ E, err error) {
-		e := &fileExporter{cfg: cfg.(*fileConfig)}
-		e.writer = fileWriter{
-			rotation: e.cfg.Rotation.Get(),
-			keepsOld: e.cfg.Append || e.cfg.Rotation.HasValue(),
-			opened:   opened,
-		}
+func createFileExporter[E any](_ context.Context, _ exporter.Settings, cfg component.Config) (_ E, err error) {
+	e := &fileExporter{cfg: cfg.(*fileConfig)}
+	e.writer = fileWriter{rotation: e.cfg.Rotation.Get()}
 
-		if e.cfg.Compression != "" {
-			level := zstd.EncoderLevelFromZstd(cmp.Or(int(e.cfg.Parameters.Level), 3))
-			e.compressor, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
-		}
-		return any(e).(E), err
+	if e.cfg.Compression != "" {
+		level := zstd.EncoderLevelFromZstd(cmp.Or(int(e.cfg.Parameters.Level), 3))
+		e.compressor, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
 	}
+	return any(e).(E), err
 }
 
 type fileExporter struct {

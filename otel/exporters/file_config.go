@@ -16,7 +16,7 @@ import (
 // fileConfig has the settings of the Collector's exporter for files.
 type fileConfig struct {
 	Path          string                                  `mapstructure:"path"`
-	Append        bool                                    `mapstructure:"append"`
+	Append        bool                                    `mapstructure:"append"` // no effect: it always appends
 	Format        string                                  `mapstructure:"format"`
 	Compression   string                                  `mapstructure:"compression"`
 	Parameters    configcompression.CompressionParams     `mapstructure:"compression_params"`

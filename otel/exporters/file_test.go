@@ -20,7 +20,7 @@ import (
 )
 
 // writeLogs starts an exporter, and gives it a resource for each of the path segments.
-func writeLogs(t *testing.T, opened *sync.Map, cfg *fileConfig, segments ...string) *accounting.Ledger {
+func writeLogs(t *testing.T, cfg *fileConfig, segments ...string) *accounting.Ledger {
 	t.Helper()
 	data, ledger := plog.NewLogs(), accounting.NewLedger()
 	for _, segment := range segments {
@@ -28,7 +28,7 @@ func writeLogs(t *testing.T, opened *sync.Map, cfg *fileConfig, segments ...stri
 		r.Resource().Attributes().PutStr("segment", segment)
 		r.ScopeLogs().AppendEmpty().LogRecords().AppendEmpty()
 	}
-	e, err := createFileExporter[exporter.Logs](opened)(t.Context(), exporter.Settings{}, cfg)
+	e, err := createFileExporter[exporter.Logs](t.Context(), exporter.Settings{}, cfg)
 	if err := errors.Join(err, e.Start(accounting.NewContext(t.Context(), ledger), nil), e.ConsumeLogs(t.Context(), data)); err != nil {
 		t.Fatal(err)
 	}
@@ -42,23 +42,21 @@ func checkLineCount(t *testing.T, name string, want int) {
 	}
 }
 
-func TestOnlyARestartWithoutAppendEmptiesTheFile(t *testing.T) {
+func TestRestartKeepsTheFile(t *testing.T) {
 	cfg := &fileConfig{Path: filepath.Join(t.TempDir(), "a.json"), Format: "json"}
-	opened := new(sync.Map)
-	writeLogs(t, opened, cfg, "a")
-	writeLogs(t, opened, cfg, "after a reload")
-	checkLineCount(t, cfg.Path, 2)
-	for i, want := range []int{3, 1} {
-		cfg.Append = i == 0
-		writeLogs(t, new(sync.Map), cfg, "after a restart")
-		checkLineCount(t, cfg.Path, want)
+	if err := os.WriteFile(cfg.Path, []byte("{}\n"), 0o600); err != nil {
+		t.Fatal(err)
 	}
+
+	writeLogs(t, cfg, "a")
+	writeLogs(t, cfg, "after a reload")
+	checkLineCount(t, cfg.Path, 3)
 }
 
 func TestGroupsStayInTheirDirectory(t *testing.T) {
 	dir := t.TempDir()
 	cfg := &fileConfig{Path: dir + "/out/*.json", Format: "json", GroupBy: groupByConfig{Enabled: true, Attribute: "segment"}}
-	ledger := writeLogs(t, new(sync.Map), cfg, "a/b", "../c", "..", "a/b")
+	ledger := writeLogs(t, cfg, "a/b", "../c", "..", "a/b")
 	checkLineCount(t, dir+"/out/a/b.json", 1)
 	checkLineCount(t, dir+"/out/c.json", 1)
 	if c := ledger.CountAdded(accounting.LogRecords); c.Failed != 1 {
@@ -68,7 +66,7 @@ func TestGroupsStayInTheirDirectory(t *testing.T) {
 
 func TestCompressedProtobufHasALengthPrefix(t *testing.T) {
 	cfg := &fileConfig{Path: filepath.Join(t.TempDir(), "a"), Format: "proto", Compression: "zstd"}
-	writeLogs(t, new(sync.Map), cfg, "a", "b")
+	writeLogs(t, cfg, "a", "b")
 	content, _ := os.ReadFile(cfg.Path)
 	request, _ := zstd.DecodeTo(nil, content[4:])
 	data, err := new(plog.ProtoUnmarshaler).UnmarshalLogs(request)
@@ -80,7 +78,7 @@ func TestCompressedProtobufHasALengthPrefix(t *testing.T) {
 func TestConcurrentRotationKeepsWholeFrames(t *testing.T) {
 	for backups, wantFiles := range map[int]int{0: 8, 2: 3} {
 		dir := t.TempDir()
-		w := fileWriter{rotation: &rotationConfig{MaxMegabytes: 1, MaxBackups: backups}, keepsOld: true, opened: new(sync.Map)}
+		w := fileWriter{rotation: &rotationConfig{MaxMegabytes: 1, MaxBackups: backups}}
 		var writers sync.WaitGroup
 		for range 16 {
 			writers.Go(func() {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -17,8 +16,6 @@ import (
 // delete them.
 type fileWriter struct {
 	rotation *rotationConfig // may be nil
-	keepsOld bool            // otherwise a file is truncated when it is first opened
-	opened   *sync.Map       // set of the absolute paths opened so far
 }
 
 // appendFrame writes a frame whole or not at all.
@@ -29,17 +26,9 @@ func (w fileWriter) appendFrame(name string, frame []byte) error {
 	}
 	defer f.Close()
 
-	absolute, _ := filepath.Abs(name)
-	_, wasOpened := w.opened.LoadOrStore(absolute, true)
 	size := info.Size()
-	switch {
-	case size == 0 || !info.Mode().IsRegular():
-	case !wasOpened && !w.keepsOld && !strings.HasPrefix(absolute, "/dev/std"):
-		if err := f.Truncate(0); err != nil {
-			return err
-		}
-		size = 0
-	case w.rotation != nil && w.rotation.exceedsLimit(size+int64(len(frame))):
+	canRotate := w.rotation != nil && size > 0 && info.Mode().IsRegular()
+	if canRotate && w.rotation.exceedsLimit(size+int64(len(frame))) {
 		if err := w.rotation.rotateFile(name, time.Now()); err != nil {
 			return fmt.Errorf("rotate %s: %w", name, err)
 		}

@@ -5,8 +5,11 @@
 // servers. The Collector's own servers have no limit on connections, and allocate the sizes that a
 // message announces. The receiver for Kafka uses the client of package logs/kafka.
 //
-// The receivers for files, hosts, the journal and Kubernetes are the Collector's own. This package adds
-// their health, and corrects the way in which they stop and save their position.
+// The receivers for files, hosts, the journal, a kubelet and the state of a cluster are the Collector's
+// own. This package adds their health, and corrects the way in which they stop and save their position.
+//
+// The receivers for files, the journal and Kubernetes objects can read again. They keep [Positions],
+// and retry a request until each output has accepted it.
 //
 // Invariant: a message is passed to a library's decoder only after its memory has been reserved.
 //

@@ -26,17 +26,25 @@ import (
 
 // FileLog returns the factory of the Collector's receiver for files. Its receivers also report the
 // paths that they cannot read. The library logs such a file only once, and a directory only at debug level.
-func FileLog() receiver.Factory {
+func FileLog(p *Positions) receiver.Factory {
 	library := filelogreceiver.NewFactory()
 	create := func(
 		ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Logs,
 	) (receiver.Logs, error) {
-		r, err := library.CreateLogs(ctx, set, cfg, next)
-		if err != nil {
+		c := cfg.(*filelogreceiver.FileLogConfig)
+		input := c.InputConfig
+		pipeline := readerPipeline{
+			Factory: library,
+			base:    c.BaseConfig,
+			input:   &fileInputConfig{input, newOperatorStorage(p, set.ID, c.StorageID)},
+			scope:   filelogreceiver.ReceiverType{}.ScopeName(),
+		}
+
+		r, set := newReader(set, p, next)
+		if err := r.createOperators(ctx, set, pipeline, r.forward); err != nil {
 			return nil, err
 		}
 
-		input := cfg.(*filelogreceiver.FileLogConfig).InputConfig
 		files := convertPatterns(input.Include, input.Exclude)
 		files.OlderThan = input.ExcludeOlderThan
 		return &fileReceiver{Logs: r, files: files}, nil

@@ -2,9 +2,10 @@ package receivers
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"time"
 
-	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/adapter"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/operator"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/operator/input/journald"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/journaldreceiver"
@@ -12,45 +13,32 @@ import (
 	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/receiver"
+	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/otel/instrument"
 )
 
 // Journald returns the factory of the Collector's receiver for journalctl. That receiver forwards each
 // entry alone, and saves its cursor even after an error; this one saves the cursor of an accepted
 // batch. It needs the feature gate stanza.synchronousLogEmitter.
-func Journald() receiver.Factory {
+func Journald(p *Positions) receiver.Factory {
 	library := journaldreceiver.NewFactory()
 	create := func(
 		ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Logs,
 	) (receiver.Logs, error) {
-		m, set := newMonitor(set, "Received from journalctl stderr", "Failed to init and start journalctl")
-		cursor := &journalCursor{}
-		forward, err := consumer.NewLogs(func(ctx context.Context, d plog.Logs) error {
-			m.reportData()
-			return cursor.forward(ctx, d, next)
-		})
-		if err != nil {
-			return nil, err
-		}
+		c := cfg.(*journaldreceiver.JournaldConfig)
+		cursor := &journalCursor{operatorStorage: newOperatorStorage(p, set.ID, c.BaseConfig.StorageID)}
+		pipeline := readerPipeline{Factory: library, base: c.BaseConfig, input: &journalInputConfig{c.InputConfig, cursor}}
 
-		pipeline := journalPipeline{library, cfg.(*journaldreceiver.JournaldConfig), cursor}
-		m.Component, err = adapter.NewFactory(pipeline, library.LogsStability()).CreateLogs(ctx, set, cfg, forward)
-		return m, err
+		r, set := newReader(set, p, next, "Received from journalctl stderr", "Failed to init and start journalctl")
+		err := r.createOperators(ctx, set, pipeline, func(ctx context.Context, d plog.Logs) error {
+			return cursor.recordResult(r.forward(ctx, d))
+		})
+		return r, err
 	}
 
 	return receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
 		receiver.WithLogs(create, library.LogsStability()))
-}
-
-// A journalPipeline is an adapter.LogReceiverType whose input is a journalInput.
-type journalPipeline struct {
-	component.Factory
-	cfg    *journaldreceiver.JournaldConfig
-	cursor *journalCursor
-}
-
-func (p journalPipeline) BaseConfig(component.Config) adapter.BaseConfig { return p.cfg.BaseConfig }
-func (p journalPipeline) InputConfig(component.Config) operator.Config {
-	return operator.NewConfig(&journalInputConfig{p.cfg.InputConfig, p.cursor})
 }
 
 // A journalInputConfig is the operator.Builder of a journalInput.
@@ -65,34 +53,81 @@ func (c *journalInputConfig) Build(set component.TelemetrySettings) (operator.Op
 	if err != nil {
 		return nil, err
 	}
-	return journalInput{library, &journalBatcher{cursor: c.cursor}}, nil
+
+	fromBeginning := c.Config
+	fromBeginning.StartAt = "beginning"
+	whole, err := fromBeginning.Build(set)
+	return &journalInput{library, whole, c.StartAt == "end", &journalBatcher{cursor: c.cursor}}, err
 }
 
 // A journalInput is the library's input with a journalCursor in front of its storage, and a journalBatcher in
 // front of its output.
 type journalInput struct {
 	operator.Operator
-	batcher *journalBatcher
+	whole       operator.Operator // the same input, which starts at the beginning
+	startsAtEnd bool
+	batcher     *journalBatcher
 }
 
 // SetOutputs implements operator.Operator. The input has one output, which is the next operator.
-func (in journalInput) SetOutputs(all []operator.Operator) error {
+func (in *journalInput) SetOutputs(all []operator.Operator) error {
 	if err := in.Operator.SetOutputs(all); err != nil {
 		return err
 	}
 
 	in.batcher.Operator = in.Outputs()[0]
-	return in.Operator.SetOutputs([]operator.Operator{in.batcher})
+	in.whole.SetOutputIDs(in.GetOutputIDs())
+	outputs := []operator.Operator{in.batcher}
+	return errors.Join(in.Operator.SetOutputs(outputs), in.whole.SetOutputs(outputs))
 }
 
+// The keys of the positions.
+const (
+	cursorKey = "lastReadCursor" // the library's
+	startKey  = "firstStart"     // the time of the very first start, if that was at the end
+)
+
 // Start implements operator.Operator.
-func (in journalInput) Start(storage operator.Persister) error {
-	in.batcher.cursor.Persister = storage
+func (in *journalInput) Start(mirror operator.Persister) error {
+	ctx := context.Background()
+	s := in.batcher.cursor.operatorStorage
+	s.mirror = mirror
+
+	cursor, err := s.Get(ctx, cursorKey)
+	if err != nil {
+		return err
+	}
+
+	// Until an entry has been read there is no cursor, so the time of the first start replaces it.
+	if cursor == nil && in.startsAtEnd {
+		since, isRestart := in.findFirstStart(ctx, s)
+		if isRestart {
+			in.Operator = in.whole
+			in.batcher.since = since
+		}
+	}
 	return in.Operator.Start(journalStorage{in.batcher.cursor, in.batcher})
 }
 
+// findFirstStart returns the time from which entries are wanted, and stores it unless it is known.
+func (in *journalInput) findFirstStart(ctx context.Context, s *operatorStorage) (since time.Time, isRestart bool) {
+	text, _ := s.Get(ctx, startKey) // the storage has just been read
+	if since.UnmarshalText(text) == nil {
+		return since, true
+	}
+
+	since, isRestart = s.positions.findLoss()
+	if !isRestart {
+		since = time.Now()
+	}
+	if err := s.Set(ctx, startKey, since.AppendFormat(nil, time.RFC3339Nano)); err != nil {
+		in.Logger().Error(instrument.SaveFailed, zap.Error(err))
+	}
+	return since, isRestart
+}
+
 // Stop waits until the current batch has been forwarded, because the storage is closed next.
-func (in journalInput) Stop() error {
+func (in *journalInput) Stop() error {
 	defer in.batcher.close()
 	return in.Operator.Stop()
 }
@@ -112,7 +147,7 @@ func (s journalStorage) Set(ctx context.Context, key string, cursor []byte) erro
 
 // A journalCursor delays the write of a cursor until the entries have been forwarded.
 type journalCursor struct {
-	operator.Persister
+	*operatorStorage
 
 	mu          sync.Mutex
 	key         string
@@ -125,7 +160,7 @@ func (c *journalCursor) Get(ctx context.Context, key string) ([]byte, error) {
 	if latest := c.getLatest(); latest != nil {
 		return latest, nil
 	}
-	return c.Persister.Get(ctx, key)
+	return c.operatorStorage.Get(ctx, key)
 }
 
 func (c *journalCursor) setLatest(key string, cursor []byte) {
@@ -140,10 +175,8 @@ func (c *journalCursor) getLatest() []byte {
 	return c.latest
 }
 
-// forward passes d to next, and records the result for save.
-func (c *journalCursor) forward(ctx context.Context, d plog.Logs, next consumer.Logs) error {
-	err := next.ConsumeLogs(ctx, d)
-
+// recordResult records the result of a request for save, and returns it.
+func (c *journalCursor) recordResult(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hasAccepted = err == nil
@@ -160,5 +193,5 @@ func (c *journalCursor) save(cursor []byte) error {
 	if !hasAccepted {
 		return nil
 	}
-	return c.Persister.Set(context.Background(), key, cursor)
+	return c.operatorStorage.Set(context.Background(), key, cursor)
 }

@@ -18,14 +18,12 @@ const (
 	maxJournalWait  = 100 * time.Millisecond
 )
 
-// journalStopTimeout limits the retries of the last batch. With a storage, the next start reads it again.
-const journalStopTimeout = time.Second
-
 // A journalBatcher collects the entries for an operator, because a request and a write of the cursor for each
 // entry cost ten times the CPU time of reading it.
 type journalBatcher struct {
 	operator.Operator
 	cursor  *journalCursor
+	since   time.Time    // entries are skipped until the first one from this time on
 	pending *entry.Entry // awaits its cursor; only the input's goroutine uses it
 
 	mu      sync.Mutex // held during a flush, which blocks the input
@@ -48,6 +46,11 @@ func (b *journalBatcher) addPending(ctx context.Context, key string, cursor []by
 	if ctx.Err() != nil {
 		return // the next input reads this entry again
 	}
+	if b.pending.Timestamp.Before(b.since) {
+		return
+	}
+
+	b.since = time.Time{} // the clock may be set back later
 	b.entries = append(b.entries, b.pending)
 	b.last = cursor
 	b.cursor.setLatest(key, cursor)
@@ -71,7 +74,7 @@ func (b *journalBatcher) flushUnlessStopped(ctx context.Context) {
 
 // close forwards the remaining entries after the input has stopped.
 func (b *journalBatcher) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), journalStopTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), lastAttemptsTimeout)
 	defer cancel()
 
 	b.mu.Lock()

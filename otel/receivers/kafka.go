@@ -30,6 +30,7 @@ import (
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/logs/kafka"
+	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -131,6 +132,8 @@ type kafkaReceiver[D any] struct {
 	report   *receiverhelper.ObsReport
 	log      *zap.Logger
 
+	retries sync.Map // has a *recordProgress for each kafkaPartition whose current record has failed
+
 	memory                 *memory.Account // set by Start
 	component.ShutdownFunc                 // set by Start
 }
@@ -192,7 +195,10 @@ var itemUnits = map[wire.Signal]accounting.Unit{
 func (r *kafkaReceiver[D]) storeRecords(ctx context.Context, _ *kafka.Partition, records []*kgo.Record) (int, error) {
 	ledger := accounting.FromContext(ctx)
 	for i, record := range records {
-		switch err := r.storeRecord(ctx, record); {
+		partition := kafkaPartition{record.Topic, record.Partition}
+		progress := r.takeProgress(partition, record.Offset)
+
+		switch err := r.storeRecord(progress.StartAttempt(ctx), record); {
 		case err == nil:
 			ledger.AddForwarded(accounting.Requests, 1, nil)
 		case consumererror.IsPermanent(err):
@@ -200,10 +206,31 @@ func (r *kafkaReceiver[D]) storeRecords(ctx context.Context, _ *kafka.Partition,
 			ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: err.Error(), Example: position})
 			r.log.Warn("record skipped", zap.String("position", position), zap.Error(err))
 		default:
+			r.retries.Store(partition, progress)
 			return i, err
 		}
 	}
 	return len(records), nil
+}
+
+type kafkaPartition struct {
+	topic  string
+	number int32
+}
+
+// A recordProgress has the outputs that have accepted the record at an offset.
+type recordProgress struct {
+	otel.Progress
+	offset int64
+}
+
+// takeProgress removes and returns the progress of a record's earlier attempts, or returns a new one.
+func (r *kafkaReceiver[D]) takeProgress(partition kafkaPartition, offset int64) *recordProgress {
+	last, _ := r.retries.LoadAndDelete(partition)
+	if progress, ok := last.(*recordProgress); ok && progress.offset == offset {
+		return progress
+	}
+	return &recordProgress{offset: offset}
 }
 
 func (r *kafkaReceiver[D]) storeRecord(ctx context.Context, record *kgo.Record) error {

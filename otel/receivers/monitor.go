@@ -50,7 +50,9 @@ func (m *monitor) Shutdown(ctx context.Context) error {
 
 func (m *monitor) reportFailure(err error) {
 	m.hasFailed.Store(true)
-	componentstatus.ReportStatus(m.host, componentstatus.NewRecoverableErrorEvent(err))
+	if !m.isStopped.Load() {
+		componentstatus.ReportStatus(m.host, componentstatus.NewRecoverableErrorEvent(err))
+	}
 }
 
 func (m *monitor) reportData() {

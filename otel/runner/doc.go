@@ -5,6 +5,8 @@
 // started. So does a receiver of an otel.OverlappingFactory; other receivers stop first. The Runner
 // keeps the sockets open in between.
 //
+// A receiver with a [Schedule] is also replaced when its collection is overdue.
+//
 // A component that holds or merges data has an instance for each tenant, that is, for each
 // otel.Origin of its data. The data that an instance sends has the Origin of its tenant.
 //

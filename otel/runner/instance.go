@@ -24,6 +24,8 @@ type instance struct {
 	in    otel.Input // of a processor, a connector or an exporter
 	parts []component.Component
 	err   error
+
+	mayHang bool // its Shutdown waits for a collection, and ignores its context
 }
 
 // instanceSettings are the arguments of createInstance.

@@ -27,11 +27,12 @@ type replacer struct {
 
 	current  instance
 	stopping *supervise.Group // replaced receivers that are finishing their requests
+	hanging  *supervise.Group // nothing waits for it: see stopInBackground
 }
 
 // newReplacer returns a replacer for the components of f, which listen on sockets.
 func newReplacer(ctx context.Context, f component.Factory, sockets *listener.Sockets, log *slog.Logger) *replacer {
-	r := &replacer{sockets: sockets, log: log, stopping: supervise.NewGroup(ctx)}
+	r := &replacer{sockets: sockets, log: log, stopping: supervise.NewGroup(ctx), hanging: supervise.NewGroup(ctx)}
 	_, r.isReceiver = f.(receiver.Factory)
 	_, r.overlaps = f.(otel.OverlappingFactory)
 	return r
@@ -78,6 +79,24 @@ func (r *replacer) stopCurrent() {
 	r.current = instance{}
 }
 
+// abandonCurrent stops the current instance without waiting for its collection.
+func (r *replacer) abandonCurrent() {
+	r.stopInBackground(r.current)
+	r.current = instance{}
+}
+
+// stopInBackground returns a channel that is closed when inst has stopped. Its goroutine ends with
+// the collection of inst, which nothing can cancel.
+func (r *replacer) stopInBackground(inst instance) <-chan struct{} {
+	done := make(chan struct{})
+	inst.mayHang = false
+	r.hanging.Go(func() {
+		defer close(done)
+		r.stopInstance(inst)
+	})
+	return done
+}
+
 // stopTimeout is how long a stopping component may take to flush its data.
 const stopTimeout = 20 * time.Second
 
@@ -85,6 +104,16 @@ const stopTimeout = 20 * time.Second
 func (r *replacer) stopInstance(inst instance) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
+
+	if inst.mayHang {
+		select {
+		case <-r.stopInBackground(inst):
+		case <-ctx.Done():
+			r.log.Warn("stopped without waiting for the collection")
+		}
+		return
+	}
+
 	if err := inst.stop(ctx); err != nil {
 		r.log.Warn("stopped with an error", "err", err)
 	}

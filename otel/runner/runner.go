@@ -38,6 +38,7 @@ type Config struct {
 type Blueprint struct {
 	Config     component.Config
 	Extensions []*Extension // referenced by Config
+	Schedule   Schedule
 }
 
 // A Runner runs one component, and replaces it when its Blueprint changes.
@@ -103,11 +104,13 @@ func (r *Runner) runInstances(ctx context.Context) {
 	defer r.gate.Close()
 
 	lastLogged := ""
+	replacements := 0 // of overdue instances, since the last collection
 	retry := backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}
 	for ctx.Err() == nil {
 		b, changed := r.desired.Get()
 		status := &instanceStatus{report: r.cfg.Report}
-		next, err := replacer.startNext(func() (instance, error) { return r.startInstance(ctx, b, status) })
+		watch := newWatchdog(b.Schedule, status, replacements)
+		next, err := replacer.startNext(func() (instance, error) { return r.startInstance(ctx, b, watch) })
 		r.hasStarted.Store(true)
 		status.finishStart(err)
 
@@ -125,20 +128,33 @@ func (r *Runner) runInstances(ctx context.Context) {
 			retryTimer = time.After(retry.Next())
 		}
 
+		isOverdue := false
 		select {
+		case <-watch.overdue:
+			isOverdue = true
 		case <-retryTimer:
 		case <-changed:
 		case <-r.restart:
 		case <-ctx.Done():
 		}
+
+		if watch.hasCollected.Load() || watch.timer == nil {
+			replacements = 0
+		}
+		if isOverdue {
+			r.cfg.Log.Warn("replacing the receiver, because its collection is overdue", "grace_period", watch.grace)
+			status.mute()
+			replacer.abandonCurrent()
+			replacements++
+		}
 	}
 }
 
 // startInstance waits for the extensions of b, and then creates and starts its component.
-func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *instanceStatus) (instance, error) {
+func (r *Runner) startInstance(ctx context.Context, b Blueprint, watch *watchdog) (instance, error) {
 	h := instanceHost{
 		extensions: map[component.ID]component.Component{},
-		onStatus:   status.set,
+		onStatus:   watch.status.set,
 		sockets:    &r.sockets,
 		memory:     r.cfg.Memory,
 	}
@@ -149,21 +165,23 @@ func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *instanc
 		h.extensions[e.ID] = e.instance.parts[0]
 	}
 
-	inst, err := r.newInstance(b)
+	inst, err := r.newInstance(b, watch.watchOutput(r.cfg.Next.AsInput()))
 	if err != nil {
 		return instance{}, err
 	}
+
+	inst.mayHang = b.Schedule.Interval > 0
 	return inst, inst.start(context.WithoutCancel(ctx), h)
 }
 
 // newInstance creates the component of b without starting it.
-func (r *Runner) newInstance(b Blueprint) (instance, error) {
+func (r *Runner) newInstance(b Blueprint, next otel.Input) (instance, error) {
 	f := r.cfg.Factory()
 	settings := instanceSettings{
 		id:        component.NewIDWithName(f.Type(), r.cfg.Name),
 		telemetry: r.telemetry,
 		config:    b.Config,
-		next:      r.cfg.Next.AsInput(),
+		next:      next,
 	}
 
 	if r.tenants != nil {

@@ -23,6 +23,24 @@ func (s *instanceStatus) set(err error) {
 	s.report(err)
 }
 
+// clear reports that the instance is healthy, if its status is still err.
+func (s *instanceStatus) clear(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.last == err {
+		s.last = nil
+		s.report(nil)
+	}
+}
+
+// mute discards all further changes.
+func (s *instanceStatus) mute() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.report = func(error) {}
+}
+
 // finishStart reports the error of the start, or else the current status.
 func (s *instanceStatus) finishStart(err error) {
 	s.mu.Lock()
