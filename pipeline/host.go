@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // An instanceHost creates the instances of a Pipeline, and holds the dependencies that they share.
@@ -57,6 +59,7 @@ func (h *instanceHost) newEnv(i *instance, g *generation) component.Env {
 	env.Flow = i.flow
 	env.Stamps = h.store.listAddedLabels
 	env.IsShuttingDown = h.isShuttingDown.Load
+	env.FindEnded = func(node string, targets []status.TargetRef) []owner.Key { return h.findEnded(i.id, node, targets) }
 	env.HaveReceiversListened = h.store.haveReceiversListened
 
 	// These belong to the generation, so that a component that has panicked cannot affect its

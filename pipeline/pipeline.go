@@ -238,6 +238,9 @@ func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request
 // Answer passes a request from another node to the component with the given ID. The error is
 // component.ErrNoComponent only if a configuration is loaded and lacks the component.
 func (p *Pipeline) Answer(ctx context.Context, id, from string, request []byte) (response []byte, err error) {
+	if id == endingsID {
+		return p.store.answerEndings(request)
+	}
 	if t := p.store.currentTree(); t != nil && t.byID(id) == nil {
 		return nil, component.ErrNoComponent
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // PodMonitors returns the component type prometheus.operator.podmonitors.
@@ -139,6 +140,7 @@ func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*
 		Dial:        dialNetwork(env),
 		SendMessage: env.SendMessage,
 		Reaches:     env.Reaches,
+		FindEnded:   env.FindEnded,
 		Live:        env.Live,
 		Flow:        env.Flow,
 		Memory:      env.Memory,
@@ -312,6 +314,11 @@ func (s *operatorScraper) isClustered() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.clustered
+}
+
+// FindListing implements component.Continuer.
+func (s *operatorScraper) FindListing(ref status.TargetRef) status.Listing {
+	return s.pools.FindListing(ref)
 }
 
 // ReceiveMessage receives a peer's message about targets that it took over.

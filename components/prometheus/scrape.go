@@ -240,6 +240,7 @@ func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 		Dial:              env.Dial,
 		SendMessage:       env.SendMessage,
 		Reaches:           env.Reaches,
+		FindEnded:         env.FindEnded,
 		Live:              env.Live,
 		Flow:              env.Flow,
 		Memory:            env.Memory,
@@ -351,6 +352,11 @@ func (s *prometheusScrape) AwaitsTargets() bool { return !s.primed.Load() }
 // ReceiveMessage handles a peer's message about targets that the peer took over.
 func (s *prometheusScrape) ReceiveMessage(from string, note []byte) {
 	s.pool.ReceiveMessage(from, note)
+}
+
+// FindListing implements component.Continuer.
+func (s *prometheusScrape) FindListing(ref status.TargetRef) status.Listing {
+	return s.pool.FindListing(ref)
 }
 
 // Renew makes the pool resolve the host names of the targets again.

@@ -21,6 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Config configures how the targets of a Pool are scraped. Targets may override job, scheme, path,
@@ -90,6 +91,10 @@ type Config struct {
 	// Reaches reports whether a node is alive and supports these messages. If it is nil, no node is
 	// reachable.
 	Reaches func(node string) bool
+
+	// FindEnded returns the keys of the targets whose series a node does not continue. "" is this node. It may
+	// block for seconds. If it is nil, all series continue.
+	FindEnded func(node string, targets []status.TargetRef) []owner.Key
 }
 
 // keepFixedFields copies the fields that Pool.Update does not replace from the previous
@@ -101,6 +106,7 @@ func (c *Config) keepFixedFields(before *Config) {
 	c.Dial = before.Dial
 	c.SendMessage = before.SendMessage
 	c.Reaches = before.Reaches
+	c.FindEnded = before.FindEnded
 	c.Quarantine = before.Quarantine
 }
 

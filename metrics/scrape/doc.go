@@ -34,6 +34,8 @@
 //   - A node that may be cut off writes nothing for a target that does not respond (cutoff.go).
 //   - When a target is removed and another with the same labels continues its
 //     series, these are not marked stale.
+//   - If the pool stops or a target moves, and no component continues its series, they are marked stale
+//     at once (ending.go).
 //
 // Invariant: if targets are shared, a scrape that ends more than a second after its timeout is
 // discarded if it has timed out or another node may have served the slot: this process was suspended.

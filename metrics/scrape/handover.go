@@ -51,7 +51,7 @@ type handovers struct {
 	driver   *ownership.Driver[*target, noState]
 	moves    moveTracker
 	recheck  recheckTimer
-	released []*target // of the round that is being served
+	released map[string][]*target // of the round that is being served, by their new owner
 	pages    map[*target]*receivedPage
 }
 
@@ -60,6 +60,7 @@ func newHandovers(cfg handoverConfig, recheck func()) *handovers {
 	h := &handovers{
 		handoverConfig: cfg,
 		recheck:        recheckTimer{recheck: recheck},
+		released:       map[string][]*target{},
 		pages:          map[*target]*receivedPage{},
 	}
 
@@ -156,7 +157,7 @@ func (h *handovers) applyLocked(t *target, s handover.Step[noState]) {
 	case handover.Finish:
 		t.returned = true
 		if s.Peer != "" {
-			h.released = append(h.released, t)
+			h.released[s.Peer] = append(h.released[s.Peer], t)
 		}
 	case handover.Send:
 		h.sendPageLocked(t, s.Peer, t.lastPage.page, s.At)

@@ -58,8 +58,14 @@ func (h *handovers) endHoldLocked(t *target) {
 // notified after the last scrapes here. Targets whose last scrape is done do not wait for the
 // others. The caller must hold poolMu.
 func (h *handovers) finishReleasedLocked() {
-	var done []*target
-	for _, t := range h.released {
+	var released, done []*target
+	for node, list := range h.released {
+		h.checkEndingLocked(node, list)
+		released = append(released, list...)
+	}
+	clear(h.released)
+
+	for _, t := range released {
 		if t.isDone() {
 			done = append(done, t)
 			continue
@@ -71,7 +77,6 @@ func (h *handovers) finishReleasedLocked() {
 			h.notifyNewOwners(t)
 		})
 	}
-	h.released = nil
 
 	if len(done) > 0 {
 		h.tasks.Go(func() { h.notifyNewOwners(done...) })

@@ -29,12 +29,13 @@ type Pool struct {
 	scraper   *scraper
 	handovers *handovers
 
-	mu        sync.Mutex
-	set       *settings
-	sink      telemetry.Sink
-	inventory inventory
-	active    activeTargets
-	closing   bool // messages are ignored
+	mu         sync.Mutex
+	set        *settings
+	sink       telemetry.Sink
+	inventory  inventory
+	active     activeTargets
+	hasStarted bool
+	closing    bool // messages are ignored
 }
 
 // New returns a pool without targets and with a sink that drops everything.
@@ -154,8 +155,12 @@ func (p *Pool) currentSink() telemetry.Sink {
 
 // Run scrapes until ctx is done. It then finishes the scrapes in flight, within their timeout, and
 // waits up to holdTime for their delivery in order to notify the new owners. Finally it releases
-// all series, and marks only the series of removed targets stale. It returns nil.
+// all series, and marks those stale that no other pool continues. It returns nil.
 func (p *Pool) Run(ctx context.Context) error {
+	p.mu.Lock()
+	p.hasStarted = true
+	p.mu.Unlock()
+
 	p.tasks.Attach(ctx)
 	p.scraper.loop.Attach(ctx)
 	p.outbox.Attach(ctx)
@@ -169,6 +174,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	p.tasks.Wait()
 
 	p.handovers.markRemovedStale()
+	p.handovers.endServed()
 	p.handovers.handOverAll()
 
 	p.releaseResources()

@@ -11,7 +11,7 @@ func TestEachConfigFieldAffectsSeriesOrIsKnownNotTo(t *testing.T) {
 	irrelevant := []string{
 		"Interval", "Timeout", "HTTP", "Compression", "Protocols", "TargetLimit", "Here", "IsPrivate",
 		"FailureLog", "View", "Lease", "Log", "Registry", "Commons", "Memory", "Live", "Flow", "Dial",
-		"SendMessage", "Reaches", "Quarantine",
+		"SendMessage", "Reaches", "FindEnded", "Quarantine",
 	}
 
 	configType := reflect.TypeFor[Config]()

@@ -38,6 +38,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/quarantine"
 	"github.com/divvy-collector/divvy/cluster/schedule"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // An Instance is a running component with arguments of type A.
@@ -160,6 +161,10 @@ type Env struct {
 	// Ask passes a request of up to 1,000 KiB to the instance with the same ID on another node, and
 	// returns its response: see Answerer. It does not retain the request. It is nil without a cluster.
 	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
+
+	// FindEnded returns the keys of the instance's targets whose series no Continuer of a node continues. "" is
+	// this node. It may block for seconds, and may be nil.
+	FindEnded func(node string, targets []status.TargetRef) []owner.Key
 
 	// IsShuttingDown reports whether all components are stopping. If it is false when the context of
 	// Run is done, only this instance ends. It may be nil.

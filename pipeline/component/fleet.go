@@ -38,6 +38,11 @@ type (
 		Summaries(yield func(status.Target) bool)
 	}
 
+	// A Continuer is a Scraper that may continue the series of other components and nodes: see Env.FindEnded.
+	Continuer interface {
+		FindListing(status.TargetRef) status.Listing
+	}
+
 	// A Lister has a list of targets or logs, which nodes compare to find stale discovery.
 	// Every Scraper is one.
 	Lister interface{ TargetSummary() status.TargetSummary }

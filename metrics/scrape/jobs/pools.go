@@ -228,6 +228,7 @@ func (p *Pools) buildConfig(s *Settings) scrape.Config {
 	c.Dial = e.Dial
 	c.SendMessage = e.SendMessage
 	c.Reaches = e.Reaches
+	c.FindEnded = e.FindEnded
 	c.Live = e.Live
 	c.Flow = e.Flow
 	c.Memory = e.Memory

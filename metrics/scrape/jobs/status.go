@@ -22,6 +22,18 @@ func (p *Pools) Applied() bool {
 	return p.applied
 }
 
+// FindListing is like scrape.Pool.FindListing.
+func (p *Pools) FindListing(ref status.TargetRef) (listing status.Listing) {
+	if !p.Applied() && ref.Job == "" {
+		return status.Continued
+	}
+
+	for _, pool := range p.listPools() {
+		listing = max(listing, pool.FindListing(ref))
+	}
+	return listing
+}
+
 // Errs returns the errors of jobs with invalid settings or unscraped targets, by job name.
 func (p *Pools) Errs() map[string]error {
 	p.mu.Lock()
