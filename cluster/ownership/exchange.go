@@ -34,10 +34,28 @@ type earlyMessage struct {
 // Receive handles a message from a peer. It keeps an early message until its item is listed, and
 // ignores a message with an invalid state.
 func (t *Table[S]) Receive(m handover.Message) {
+	t.storeReceived(m)
+
 	if !t.tryReceive(m) {
 		// The state may refer to the buffer of the whole payload.
 		m.State = bytes.Clone(m.State)
 		t.keepEarly(earlyMessage{Message: m})
+	}
+}
+
+// storeReceived passes the state in a message to Store, even if its item is not listed.
+func (t *Table[S]) storeReceived(m handover.Message) {
+	hasState := m.Kind == handover.Given || m.Kind == handover.Copied
+	if t.Store == nil || !hasState {
+		return
+	}
+
+	id, err := strconv.ParseUint(m.Part, 16, 64)
+	if err != nil {
+		id = uint64(m.Key)
+	}
+	if state, err := t.driver.cfg.Decode(m); err == nil {
+		t.Store(id, state, m.Slot)
 	}
 }
 
@@ -117,6 +135,15 @@ func (t *Table[S]) Checkpoint(id uint64, state S) bool {
 	before := t.copyAt
 	t.copyAt = earliest(before, t.driver.now.Add(t.policy.CopyDelay))
 	return !t.copyAt.Equal(before)
+}
+
+// sendLastState sends the state of a stopped item to all peers if none is going to own it. The whole cluster
+// is then stopping, and any node may be the first to return.
+func (t *Table[S]) sendLastState(x *row[S], state S) {
+	d := t.driver
+	if successor, _ := d.findSuccessor(x.toItem(), d.now); successor == "" {
+		t.sendToPeers(t.listMembers(), d.buildMessage(x.toItem(), handover.Copied, d.now, state))
+	}
 }
 
 // sendCheckpoint sends the checkpoint of x to its successor and backups, unless they have it.

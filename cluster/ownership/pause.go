@@ -22,6 +22,9 @@ const (
 	// maxBackups is the number of nodes besides the successor that get checkpoints. With two, a
 	// state survives the three crashes that cost five nodes their majority.
 	maxBackups = 2
+
+	// maxCopies bounds the messages of one round of checkpoints, up to which all nodes are backups.
+	maxCopies = 10_000
 )
 
 func (t *Table[S]) isPaused() bool { return t.lacksQuorum || !t.resumeAt.IsZero() }
@@ -109,14 +112,16 @@ func (t *Table[S]) shareState(x *row[S]) {
 	t.sendToPeers(slices.Compact(nodes), d.buildMessage(x.toItem(), handover.Copied, stateTime, state))
 }
 
-// shareEarly sends the states of unlisted items to all peers, because their owners are unknown.
-func (t *Table[S]) shareEarly() {
-	var nodes []string
+func (t *Table[S]) listMembers() (nodes []string) {
 	for _, m := range t.driver.view.Members() {
 		nodes = append(nodes, m.Name)
 	}
-	nodes = slices.Compact(nodes)
+	return slices.Compact(nodes)
+}
 
+// shareEarly sends the states of unlisted items to all peers, because their owners are unknown.
+func (t *Table[S]) shareEarly() {
+	nodes := t.listMembers()
 	for _, m := range t.sortEarly() {
 		m.Kind = handover.Copied
 		t.sendToPeers(nodes, m.Message)
@@ -139,16 +144,18 @@ func (t *Table[S]) receiveInPause(x *row[S], m handover.Message) {
 }
 
 // chooseBackups returns the nodes that keep the checkpoints of x in case this node and the successor
-// crash together. Backups pass them on only in a pause, so a cluster without a quorum has none.
+// crash together, or all nodes restart.
 func (t *Table[S]) chooseBackups(x *row[S], successor string) (nodes []string) {
 	d := t.driver
-	if d.view.Quorum().Size <= 1 {
-		return nil
+	members := d.view.Members()
+
+	limit := maxBackups
+	if len(t.listings.all)*len(members) <= maxCopies {
+		limit = len(members)
 	}
 
-	members := d.view.Members()
 	first := int(x.ID % uint64(len(members)))
-	for i := 0; i < len(members) && len(nodes) < maxBackups; i++ {
+	for i := 0; i < len(members) && len(nodes) < limit; i++ {
 		m := members[(first+i)%len(members)]
 		if m.Serves(d.now) && m.Name != d.cfg.Self && m.Name != successor {
 			nodes = append(nodes, m.Name)

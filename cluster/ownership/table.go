@@ -51,7 +51,8 @@ type Table[S any] struct {
 	// Load returns the state of a new item that this node has stored, and its time. It may be nil.
 	Load func(id uint64) (state S, at time.Time, ok bool)
 
-	// Store gets the states that this node keeps in a pause, for Load in a later process. It may be nil.
+	// Store gets the states that this node receives, or keeps in a pause, for Load in a later process. They may
+	// come in any order. It may be nil.
 	Store func(id uint64, state S, at time.Time)
 
 	policy    Policy
@@ -283,6 +284,8 @@ func (t *Table[S]) Stopped(id uint64, state S) {
 			x.custody.Copy(x.copiedAt.Add(1), state)
 		}
 		t.shareState(x)
+	} else if !x.isOwned && t.isListed(x) {
+		t.sendLastState(x, state)
 	}
 
 	if !x.isOwned && !t.isListed(x) {

@@ -191,7 +191,7 @@ func TestCheckpointReachesSuccessorByLoanAfterRestart(t *testing.T) {
 			c.nodes["a"].Checkpoint(id, "checkpoint")
 			c.runUntil(c.now.Sub(epoch).Seconds() + 1)
 		}
-		if len(c.sent) != 1 {
+		if len(c.sent) != 2 { // once to each peer
 			t.Errorf("sent %+v", c.sent)
 		}
 		c.startNode(successor)

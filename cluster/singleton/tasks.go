@@ -25,6 +25,10 @@ type Config struct {
 	SendMessage func(node string, payload []byte) // sends to the Tasks of the same name on node; nil drops messages
 	Reaches     func(node string) bool            // reports whether node is reachable; nil: none is
 	Log         *slog.Logger                      // nil discards
+
+	// Store gets each state that this node keeps for a task of another, so that the task can resume from it in
+	// a later process. It must not call the Tasks, and may be nil.
+	Store func(key owner.Key, state []byte)
 }
 
 // A Do runs a task until ctx is done, and returns the state for the next owner, or nil. The cause
@@ -90,13 +94,18 @@ func New(cfg Config) *Tasks {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 
+	agenda := NewAgenda(cfg.Self, cfg.Reaches)
+	if cfg.Store != nil {
+		agenda.table.Store = func(id uint64, state []byte, _ time.Time) { cfg.Store(owner.Key(id), state) }
+	}
+
 	return &Tasks{
 		cfg:     cfg,
 		outbox:  batcher.New(cfg.SendMessage),
 		wake:    make(chan struct{}, 1),
 		view:    cfg.View,
 		lease:   cfg.Lease,
-		agenda:  NewAgenda(cfg.Self, cfg.Reaches),
+		agenda:  agenda,
 		cancels: map[owner.Key]context.CancelCauseFunc{},
 	}
 }

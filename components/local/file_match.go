@@ -46,21 +46,23 @@ func (a *fileMatchArguments) SetToDefault() {
 
 // Validate returns all argument errors, joined.
 func (a *fileMatchArguments) Validate() error {
-	return errors.Join(adapter.CheckPositive("sync_period", a.SyncPeriod), a.buildConfig().Validate())
+	return errors.Join(adapter.CheckPositive("sync_period", a.SyncPeriod), a.buildConfig("").Validate())
 }
 
 // buildConfig translates the arguments for the engine.
-func (a *fileMatchArguments) buildConfig() filematch.Config {
+func (a *fileMatchArguments) buildConfig(dir string) filematch.Config {
 	return filematch.Config{
 		Targets:             args.Targets(a.PathTargets),
 		Every:               a.SyncPeriod,
 		OlderThan:           a.IgnoreOlderThan,
+		Dir:                 dir,
 		CallerReportsDenial: true, // see Health
 	}
 }
 
 // A fileMatch is one local.file_match.
 type fileMatch struct {
+	dir    string
 	log    *slog.Logger
 	flow   *live.Flow
 	finder *filematch.Finder
@@ -77,9 +79,10 @@ func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[f
 		show(list)
 		env.Export(adapter.TargetsExport{Targets: args.FromTargets(list)})
 	}
-	publish(filematch.Expand(a.buildConfig(), time.Now()).Targets)
+	publish(filematch.Expand(a.buildConfig(env.Dir), time.Now()).Targets)
 
-	f := &fileMatch{log: env.Log, flow: env.Flow, finder: filematch.NewFinder(env.Log, a.buildConfig(), publish)}
+	f := &fileMatch{dir: env.Dir, log: env.Log, flow: env.Flow}
+	f.finder = filematch.NewFinder(env.Log, a.buildConfig(env.Dir), publish)
 	f.warnOfMissingPaths(a)
 	return f, nil
 }
@@ -103,7 +106,7 @@ func (f *fileMatch) Run(ctx context.Context) error {
 
 // Update replaces the patterns.
 func (f *fileMatch) Update(a fileMatchArguments) error {
-	f.finder.Update(a.buildConfig())
+	f.finder.Update(a.buildConfig(f.dir))
 	f.warnOfMissingPaths(a)
 	return nil
 }

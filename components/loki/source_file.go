@@ -58,7 +58,7 @@ type fileArguments struct {
 	Watch         fileWatch         `alloy:"file_watch,block,optional"`
 	Match         fileMatch         `alloy:"file_match,block,optional"`
 
-	// TailFromEnd starts reading at the end of files that already exist.
+	// TailFromEnd starts reading at the end of files that exist at the first start.
 	TailFromEnd bool `alloy:"tail_from_end,attr,optional"`
 
 	// LegacyPositions is the path of a Promtail or Alloy positions file. An Alloy positions file in
@@ -113,7 +113,7 @@ func (a *fileArguments) Validate() error {
 		errs = append(errs, errors.New(`sync_period must be greater than 0, for instance "10s"`))
 	}
 	if a.Match.Enabled {
-		errs = append(errs, a.buildMatchConfig().Validate())
+		errs = append(errs, a.buildMatchConfig("").Validate())
 	}
 	return errors.Join(errs...)
 }
@@ -136,8 +136,8 @@ func (a *fileArguments) buildSettings() tail.Settings {
 
 // buildMatchConfig returns the finder's configuration, which has no targets unless file_match is
 // enabled.
-func (a *fileArguments) buildMatchConfig() filematch.Config {
-	c := filematch.Config{Every: a.Match.SyncPeriod, OlderThan: a.Match.IgnoreOlderThan}
+func (a *fileArguments) buildMatchConfig(dir string) filematch.Config {
+	c := filematch.Config{Every: a.Match.SyncPeriod, OlderThan: a.Match.IgnoreOlderThan, Dir: dir}
 	if a.Match.Enabled {
 		c.Targets = args.Targets(a.Targets)
 	}
@@ -146,6 +146,7 @@ func (a *fileArguments) buildMatchConfig() filematch.Config {
 
 // A sourceFile implements loki.source.file.
 type sourceFile struct {
+	dir    string
 	log    *slog.Logger
 	flow   *live.Flow
 	tailer *tail.Tailer
@@ -171,8 +172,8 @@ func newSourceFile(env component.Env, a fileArguments, tailers *tail.PositionGro
 		return nil, err
 	}
 
-	c := &sourceFile{log: env.Log, flow: env.Flow, tailer: tailer}
-	c.finder = filematch.NewFinder(env.Log, a.buildMatchConfig(), c.setMatchedFiles)
+	c := &sourceFile{dir: env.Dir, log: env.Log, flow: env.Flow, tailer: tailer}
+	c.finder = filematch.NewFinder(env.Log, a.buildMatchConfig(env.Dir), c.setMatchedFiles)
 	c.applyArguments(a)
 	return c, nil
 }
@@ -220,7 +221,7 @@ func (f *sourceFile) applyArguments(a fileArguments) {
 	adapter.ReportIgnoredTargets(f.flow, f.missingPath.Text)
 
 	f.matchEnabled = a.Match.Enabled
-	f.finder.Update(a.buildMatchConfig())
+	f.finder.Update(a.buildMatchConfig(f.dir))
 	if !f.matchEnabled {
 		f.tailer.SetTargets(args.Targets(a.Targets))
 	}

@@ -25,7 +25,7 @@ func SourceJournal() component.Kind {
 // journalArguments are the arguments of loki.source.journal.
 type journalArguments struct {
 	FormatAsJSON bool              `alloy:"format_as_json,attr,optional"` // lines contain all fields, not only the message
-	MaxAge       time.Duration     `alloy:"max_age,attr,optional"`        // of the first entry; 0: no limit
+	MaxAge       time.Duration     `alloy:"max_age,attr,optional"`        // at the first start; 0: no limit
 	Path         string            `alloy:"path,attr,optional"`           // "": systemd's default directories
 	Matches      string            `alloy:"matches,attr,optional"`        // FIELD=value …
 	ForwardTo    []Receiver        `alloy:"forward_to,attr"`

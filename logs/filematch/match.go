@@ -44,6 +44,7 @@ type Config struct {
 	Targets   []telemetry.Target
 	Every     time.Duration // scan interval in the absence of notifications; greater than 0
 	OlderThan time.Duration // files that have not changed for so long are left out; 0: none
+	Dir       string        // in which a Finder notes when it has last run, for OlderThan; "": none
 
 	// CallerReportsDenial leaves it to the caller to report denied directories if no file is found.
 	CallerReportsDenial bool
@@ -310,6 +311,7 @@ func (f *Finder) Run(ctx context.Context) {
 	watched := watchSet{watcher: watcher, ids: map[string]WatchedDir{}}
 	var last []telemetry.Target
 	files := scanner{search: f.search}
+	var age ageClock
 	conditions := accounting.FromContext(ctx).Conditions()
 
 	for first := true; ctx.Err() == nil; first = false {
@@ -318,7 +320,8 @@ func (f *Finder) Run(ctx context.Context) {
 		f.mu.Unlock()
 
 		began := time.Now()
-		cost := measureCPUTime(func() { files.scan(c, began) })
+		at := age.advance(c, began, f.log)
+		cost := measureCPUTime(func() { files.scan(c, at) })
 
 		// A name that appeared before its directory was watched causes no notification, so a
 		// further scan follows.

@@ -25,7 +25,7 @@ import (
 type Config struct {
 	Path    string            // directory of journal files; "": systemd's directories for this machine
 	Matches string            // FIELD=value …, to select entries; "": all
-	MaxAge  time.Duration     // how old entries may be at the start; 0: any age
+	MaxAge  time.Duration     // how old entries may be at the first start; 0: any age
 	JSON    bool              // lines are all fields as JSON, not the message alone
 	Labels  telemetry.Labels  // of every line
 	Rules   []*relabel.Config // applied to Labels and the labels of fields; valid
@@ -67,6 +67,7 @@ type Journal struct {
 	forwarder *logsource.Forwarder
 
 	// Only Run uses these fields.
+	firstStart  time.Time
 	pos         position // after the entries that the sinks have accepted
 	origins     originMap
 	lines       int64        // accepted by the sinks
@@ -140,8 +141,8 @@ func (j *Journal) Status() Status {
 	return s
 }
 
-// Run reads until ctx is done. It returns an error if its saved position is unreadable, and waits while
-// that of another collector is, because starting without it would duplicate or skip lines.
+// Run reads until ctx is done. It returns an error if it cannot open its saved position, and waits while
+// that of another collector is unreadable, because starting without it would duplicate or skip lines.
 func (j *Journal) Run(ctx context.Context) error {
 	pos, err := j.loadPosition(ctx)
 	if errors.Is(err, errStopped) {
@@ -185,13 +186,18 @@ func (j *Journal) loadConfig() (Config, <-chan struct{}) {
 // loadPosition returns the position of the last run, or that of another collector.
 func (j *Journal) loadPosition(ctx context.Context) (position, error) {
 	pos, err := j.positions.load()
-	if errors.Is(err, fs.ErrNotExist) {
-		pos, err = j.awaitImport(ctx)
-	}
+	j.firstStart = positions.FirstStart(j.fixed.FS, filepath.ToSlash(j.fixed.Dir), time.Now(), 0)
 
-	cfg, _ := j.loadConfig()
-	if err == nil && cfg.MaxAge > 0 {
-		pos = pos.dropBefore(time.Now().Add(-cfg.MaxAge))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		pos, err = j.awaitImport(ctx)
+		cfg, _ := j.loadConfig()
+		return pos.dropBefore(position{}.findOldest(j.firstStart, cfg.MaxAge)), err
+	case errors.Is(err, positions.ErrDamaged):
+		if j.fixed.Log != nil {
+			j.fixed.Log.Warn("the position in the journal is lost; entries may be sent twice", "err", err)
+		}
+		return position{}, nil
 	}
 	return pos, err
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -262,6 +263,38 @@ func TestOldEntriesAreNotRead(t *testing.T) {
 	defer startJournal(t, j)()
 	if diff := cmp.Diff(want, k.waitForLines(t, len(want))); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// The entries are a day old at the second start, and the first one has found none.
+func TestMaxAgeAppliesOnlyAtTheFirstStart(t *testing.T) {
+	for _, isDamaged := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			dir, want := createSampleDir(t, "compact")
+			k := newRecordingSink()
+			cfg := Config{Path: t.TempDir(), Dir: t.TempDir(), MaxAge: time.Hour, Labels: labelsOf("job", "j"), Next: []logs.Sink{k}}
+			run := func() {
+				defer startJournal(t, New(cfg))()
+				synctest.Sleep(time.Second)
+			}
+
+			time.Sleep(time.Until(epoch))
+			run()
+			if isDamaged {
+				if err := os.WriteFile(filepath.Join(cfg.Dir, "position"), []byte("damaged"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			cfg.Path = dir
+			for range 2 {
+				time.Sleep(24 * time.Hour)
+				run()
+				if diff := cmp.Diff(want, k.lines); diff != "" {
+					t.Error(diff)
+				}
+			}
+		})
 	}
 }
 

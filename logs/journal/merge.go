@@ -48,8 +48,8 @@ const missingTimeout = time.Minute
 // use.
 type fileMerger struct {
 	scanner dirScanner
-	maxAge  time.Duration // of the entries of sources without a position; 0: unlimited
-	base    *entryCursor  // start of sources without a position; nil: maxAge decides
+	oldest  uint64       // Unix µs; sources without a position skip earlier entries
+	base    *entryCursor // start of sources without a position; nil: oldest decides
 	sources map[id]*source
 	files   []*inputFile
 
@@ -62,8 +62,8 @@ type fileMerger struct {
 }
 
 // newFileMerger returns a fileMerger that starts after a position.
-func newFileMerger(f dirScanner, maxAge time.Duration, from position) *fileMerger {
-	m := &fileMerger{scanner: f, maxAge: maxAge, base: from.base, sources: map[id]*source{}}
+func newFileMerger(f dirScanner, oldest uint64, from position) *fileMerger {
+	m := &fileMerger{scanner: f, oldest: oldest, base: from.base, sources: map[id]*source{}}
 	for _, p := range from.read {
 		m.sources[p.source] = &source{start: p, last: p, started: true, read: true}
 	}
@@ -237,7 +237,7 @@ func (m *fileMerger) scanFiles(now time.Time) {
 	names, errs := m.scanner.listFiles(now)
 	present := map[*inputFile]bool{}
 	for _, name := range names {
-		f, err := m.findOrOpenFile(name, now)
+		f, err := m.findOrOpenFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it was rotated or deleted meanwhile
 		}
@@ -276,7 +276,7 @@ func stripPath(err error) error {
 
 // findOrOpenFile returns the file of that name. It opens the file unless it is already known,
 // possibly under its name before a rotation.
-func (m *fileMerger) findOrOpenFile(name string, now time.Time) (*inputFile, error) {
+func (m *fileMerger) findOrOpenFile(name string) (*inputFile, error) {
 	info, err := os.Stat(name)
 	if err != nil {
 		return nil, err
@@ -317,24 +317,20 @@ func (m *fileMerger) findOrOpenFile(name string, now time.Time) (*inputFile, err
 	}
 
 	m.classifyFile(f)
-	f.seek(m.newStartFilter(f.source, now))
+	f.seek(m.newStartFilter(f.source))
 	m.files = append(m.files, f)
 	return f, nil
 }
 
 // newStartFilter returns a function that reports whether an entry is after the starting point of a
 // source.
-func (m *fileMerger) newStartFilter(s *source, now time.Time) func(entryCursor) bool {
+func (m *fileMerger) newStartFilter(s *source) func(entryCursor) bool {
 	if s.started {
 		return func(p entryCursor) bool { return p.isAfter(s.start) }
 	}
 
-	var oldest uint64
-	if m.maxAge > 0 {
-		oldest = uint64(max(0, now.Add(-m.maxAge).UnixMicro()))
-	}
 	return func(p entryCursor) bool {
-		if p.time < oldest {
+		if p.time < m.oldest {
 			return false
 		}
 		return m.base == nil || compareCursors(p, *m.base) > 0

@@ -25,10 +25,25 @@ func (p position) equal(q position) bool {
 	return sameBase && slices.Equal(p.read, q.read)
 }
 
-// dropBefore returns p without the cursors before a time. Sources without a cursor start at that
-// time, so no older entry is read again.
-func (p position) dropBefore(oldest time.Time) position {
-	from := uint64(max(0, oldest.UnixMicro()))
+// findOldest returns the time in Unix µs before which the entries of sources without a cursor are skipped.
+func (p position) findOldest(firstStart time.Time, maxAge time.Duration) uint64 {
+	if len(p.read) >= maxSources { // older sources have been read, and have lost their cursors
+		return p.read[len(p.read)-maxSources].time
+	}
+	if maxAge == 0 {
+		return 0
+	}
+
+	// Entries after the last one read are never old, even if maxAge has been lowered since.
+	oldest := uint64(max(0, firstStart.Add(-maxAge).UnixMicro()))
+	if n := len(p.read); n > 0 {
+		oldest = min(oldest, p.read[n-1].time)
+	}
+	return oldest
+}
+
+// dropBefore returns p without the cursors before a time in Unix µs.
+func (p position) dropBefore(from uint64) position {
 	if p.base != nil && p.base.time < from {
 		p.base = nil
 	}
@@ -98,13 +113,17 @@ func (f *positionFile) save(p position) error {
 		return nil
 	}
 
-	write := f.log.Append
-	if !f.log.IsOpen() || f.log.IsLarge() {
-		write = f.log.Rewrite
+	var err error
+	if record := p.encode(); f.log.IsOpen() && !f.log.IsLarge() {
+		err = f.log.Append(record)
+	} else {
+		// A new file has no earlier record to fall back on, and a damaged newline joins two lines.
+		err = f.log.Rewrite(record, record, record)
 	}
-	if err := write(p.encode()); err != nil {
+	if err != nil {
 		return err
 	}
+
 	f.saved = p
 	return nil
 }

@@ -175,10 +175,46 @@ func TestUnreadableLegacyPositionIsAwaited(t *testing.T) {
 	})
 }
 
-func TestOldCursorsAreDropped(t *testing.T) {
+func TestOldImportedCursorsAreDropped(t *testing.T) {
 	base := newTestCursor(1, 1)
-	p := position{base: &base, read: []entryCursor{newTestCursor(1, 1), newTestCursor(2, 50)}}.dropBefore(time.UnixMicro(1100))
+	p := position{base: &base, read: []entryCursor{newTestCursor(1, 1), newTestCursor(2, 50)}}.dropBefore(1100)
 	if !p.equal(position{read: []entryCursor{newTestCursor(2, 50)}}) {
 		t.Errorf("got %v", p)
 	}
+}
+
+func TestFlippedBitLeavesThePosition(t *testing.T) {
+	mem := vfs.NewMem()
+	want := position{read: []entryCursor{newTestCursor(1, 5), newTestCursor(2, 9)}}
+	if err := newPositionFile(mem, "d").save(want); err != nil {
+		t.Fatal(err)
+	}
+
+	content, _ := atomicfile.Read(mem, "d/position")
+	for i := range content {
+		content[i] ^= 1
+		_ = atomicfile.Write(mem, "d/position", content)
+		content[i] ^= 1
+		if got, err := newPositionFile(mem, "d").load(); err != nil || !got.equal(want) {
+			t.Fatalf("byte %d: got %v, %v", i, got, err)
+		}
+	}
+}
+
+func TestSourcesWithoutACursorStartAtTheOldestTime(t *testing.T) {
+	f := func(cursors int, maxAge time.Duration, want uint64) {
+		t.Helper()
+		var p position
+		for i := range cursors {
+			p.read = append(p.read, newTestCursor(1, uint64(i)))
+		}
+		if got := p.findOldest(time.UnixMicro(50_000), maxAge); got != want {
+			t.Errorf("%d cursors, max_age %v: got %d; want %d", cursors, maxAge, got, want)
+		}
+	}
+	f(0, 0, 0)
+	f(0, time.Millisecond, 49_000)
+	f(2, time.Millisecond, 1010)
+	f(2, time.Hour, 0)
+	f(maxSources+1, time.Hour, 1010)
 }

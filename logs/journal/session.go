@@ -45,7 +45,7 @@ func newReadSession(j *Journal, cfg Config, changed <-chan struct{}) *readSessio
 		Journal:   j,
 		cfg:       cfg,
 		changed:   changed,
-		merger:    newFileMerger(scanner, cfg.MaxAge, j.pos),
+		merger:    newFileMerger(scanner, j.pos.findOldest(j.firstStart, cfg.MaxAge), j.pos),
 		converter: newConverter(cfg.Labels, cfg.Rules, matches, cfg.JSON),
 	}
 }

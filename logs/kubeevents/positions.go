@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/logs/positions"
 )
 
@@ -35,6 +36,27 @@ func openPositions(disk vfs.FS, dir string) (*positions.Table[cursor], error) {
 			return nil
 		})
 	})
+}
+
+// keepReceived records the cursor of another node. After a restart of all nodes this one may be the
+// first to serve.
+func (s *Source) keepReceived(key owner.Key, state []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.received[key] = maxCursor(s.received[key], decodeCursor(state))
+}
+
+// storeReceived records the received cursors for the next save. A reader stores its own.
+func (s *Source) storeReceived() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, namespace := range s.settings.Load().taskNamespaces() {
+		if c, ok := s.received[keyOf(namespace)]; ok && s.states[namespace] == nil {
+			s.cursors.Put(namespace, maxCursor(findCursor(s.cursors, namespace), c))
+		}
+	}
+	clear(s.received)
 }
 
 // findCursor returns the cursor of a namespace, falling back to the cursor for all namespaces.

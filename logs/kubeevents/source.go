@@ -56,9 +56,10 @@ type Source struct {
 	cursors   *positions.Table[cursor] // Run opens it
 	forwarder *logsource.Forwarder
 
-	mu      sync.Mutex
-	states  map[string]*namespaceState // by namespace, for namespaces that this node reads
-	saveErr error                      // why positions are not saved
+	mu       sync.Mutex
+	states   map[string]*namespaceState // by namespace, for namespaces that this node reads
+	received map[owner.Key]cursor       // from other nodes, and not yet in cursors
+	saveErr  error                      // why positions are not saved
 }
 
 // A namespaceState holds the progress and health of one namespace.
@@ -80,9 +81,14 @@ func New(conf Config) *Source {
 		conf:     conf,
 		maxHeld:  maxHeld,
 		settings: cell.New(conf.Settings),
-		tasks:    singleton.New(conf.Settings.Share),
 		states:   map[string]*namespaceState{},
+		received: map[owner.Key]cursor{},
 	}
+
+	share := conf.Settings.Share
+	share.Store = s.keepReceived
+	s.tasks = singleton.New(share)
+
 	s.forwarder = logsource.NewForwarder(logsource.Config{
 		Sink:   func() logs.Sink { return s.settings.Load().Next },
 		Live:   conf.Live,
@@ -133,11 +139,13 @@ func (s *Source) buildTasks(set Settings) map[owner.Key]singleton.Do {
 // ReceiveMessage handles a message from the source of the same name on another node.
 func (s *Source) ReceiveMessage(from string, message []byte) { s.tasks.ReceiveMessage(from, message) }
 
-// Run reads events until ctx is done. It fails if the saved positions are unreadable, because
-// starting without them would resend all events.
+// Run reads events until ctx is done. It fails if it cannot open the saved positions or import
+// those of Alloy, because starting without them would resend all events.
 func (s *Source) Run(ctx context.Context) error {
 	cursors, err := openPositions(s.conf.Disk, s.conf.Dir)
-	if err != nil {
+	if errors.Is(err, positions.ErrDamaged) {
+		s.conf.Log.Warn("positions may be lost; events may be sent twice", "err", err)
+	} else if err != nil {
 		return err
 	}
 	cursors.SyncLines = s.forwarder.Sync
@@ -164,6 +172,7 @@ func (s *Source) runSaveLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 
+		s.storeReceived()
 		err := s.cursors.Save()
 		s.mu.Lock()
 		changed := (err == nil) != (s.saveErr == nil)

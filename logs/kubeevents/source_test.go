@@ -220,3 +220,47 @@ func TestSuccessorOfKilledNodeLosesNoEvents(t *testing.T) {
 		}
 	})
 }
+
+// All nodes stop at once, right after an event. Whichever starts first continues after it.
+func TestRestartOfAllNodesRepeatsNoEvent(t *testing.T) {
+	names := []string{"one", "two", "three"}
+	for _, first := range names {
+		runFixture(t, func(fx *fixture) {
+			var members []owner.Member
+			for _, name := range names {
+				fx.node(name)
+				members = append(members, owner.Member{Name: name, Until: time.Now().Add(time.Minute)})
+			}
+			fx.setMembers(members...)
+			for _, n := range fx.nodes {
+				n.start()
+			}
+
+			for i := range 60 {
+				fx.emitEvent("shop", fmt.Sprint(i), 1)
+				fx.wait(time.Second)
+			}
+			fx.wait(100 * time.Millisecond)
+			for _, n := range fx.nodes {
+				n.stop()
+			}
+
+			fx.emitEvent("shop", "later", 1)
+			fx.setMembers(owner.Member{Name: first})
+			fx.nodes[first].start()
+			fx.wait(10 * time.Second)
+			fx.checkExactlyOnce()
+		})
+	}
+}
+
+func TestDamagedPositionsOnlyRepeatEvents(t *testing.T) {
+	runFixture(t, func(fx *fixture) {
+		a := fx.node("a")
+		writeFile(t, a.disk, "data/positions.json", `{"version":1,"names`)
+		fx.emitEvent("shop", "web", 1)
+		a.start()
+		fx.wait(time.Second)
+		fx.checkExactlyOnce()
+	})
+}

@@ -508,3 +508,51 @@ func TestCheckpointsSurviveCrashOfOwnerAndSuccessor(t *testing.T) {
 		f.kill("c")
 	}, (*fleet).checkExactlyOnce)
 }
+
+func TestRestartOfAllNodesRepeatsNoLine(t *testing.T) {
+	runFleet(t, 20, func(f *fleet) {
+		until := time.Now().Add(time.Minute).Round(0)
+		for name := range f.members {
+			f.members[name] = owner.Member{Name: name, Until: until}
+		}
+		f.announce()
+		f.writeFor(time.Minute + 200*time.Millisecond)
+
+		f.disks = map[string]vfs.FS{"b": f.nodes["b"].source.conf.Disk}
+		for name := range f.members {
+			f.stopNode(name)
+		}
+		clear(f.members)
+		f.startNode("b", time.Now())
+	}, (*fleet).checkExactlyOnce)
+}
+
+// The containers write before the first start, and between the two processes, which list them only then.
+func TestFromEndAppliesOnlyAtTheFirstStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api, sink, disk := kubefake.NewKubelet(), &recordingSink{}, vfs.NewMem()
+		run := func(targets ...telemetry.Target) {
+			time.Sleep(time.Minute)
+			set := Settings{API: &rest.Config{Host: "http://api", Transport: api}, Next: sink, View: cell.New(owner.Alone("a")), FromEnd: true}
+			set.Targets, _ = Targets(targets, "job")
+			s, err := New(Config{Settings: set, Self: "a", Disk: disk, Log: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			if err := s.Run(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
+		c.Start()
+		c.Write("old")
+		run()
+		c.Write("new")
+		run(targetOf(c))
+		sink.expect(t, "new")
+	})
+}

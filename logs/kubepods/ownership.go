@@ -50,13 +50,15 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 		return p.cursor, time.Unix(0, p.saved), ok
 	}
 	table.Store = func(id uint64, c Cursor, at time.Time) {
-		s.unsaved[id] = savedPosition{cursor: c, saved: at.UnixNano()}
+		if c != (Cursor{}) && at.UnixNano() >= s.unsaved[id].saved {
+			s.unsaved[id] = savedPosition{cursor: c, saved: at.UnixNano()}
+		}
 	}
 	return table
 }
 
-// saveUnownedPositions saves the positions that the table keeps while logs have no owners. The nodes
-// that have read these logs may be gone with their disks.
+// saveUnownedPositions saves the positions of logs that other nodes read, or none. After a restart
+// of all nodes this one may be the first to serve.
 func (s *Source) saveUnownedPositions() {
 	s.mu.Lock()
 	unsaved := maps.Clone(s.unsaved)
@@ -65,7 +67,7 @@ func (s *Source) saveUnownedPositions() {
 
 	for id, p := range unsaved {
 		// A peer's checkpoint may be older than the position that this node has saved itself.
-		if before, _ := s.positions.Get(id); before.saved < p.saved {
+		if before, _ := s.positions.Get(id); before.saved <= p.saved {
 			s.reportSaveError(s.positions.Put(id, p))
 		}
 	}
@@ -160,7 +162,7 @@ func (g *readerGroup) applyActionsLocked(set Settings) {
 func (g *readerGroup) startReaderLocked(x *sharedLog, at Cursor, set Settings) {
 	// A cursor from a former owner takes precedence, or each move would skip lines.
 	if (at == Cursor{}) && set.FromEnd {
-		at.Since = g.created.Unix()
+		at.Since = g.started.Unix()
 	}
 
 	x.log.markStarted(at)

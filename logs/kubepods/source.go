@@ -35,7 +35,7 @@ type Settings struct {
 	View  *cell.Cell[owner.View] // assigns logs to nodes
 	Lease *schedule.Lease        // how long View may be acted upon; nil: always
 
-	// FromEnd skips lines written before the source was created, in logs without a known position.
+	// FromEnd skips lines written before the first start of the source, in logs without a known position.
 	FromEnd bool
 }
 
@@ -70,9 +70,9 @@ type Source struct {
 	buffer    *lineBuffer
 	forwarder *logsource.Forwarder
 	outbox    *batcher.Outbox
-	created   time.Time
 	wake      chan struct{} // signalled when table may have work to do
 	positions *positionFile // opened by Run
+	started   time.Time     // the first start; set by Run
 
 	mu          sync.Mutex
 	table       *ownership.Table[Cursor]
@@ -95,7 +95,6 @@ func New(cfg Config) (*Source, error) {
 		settings:   cell.New(cfg.Settings),
 		buffer:     newLineBuffer(),
 		outbox:     batcher.New(cfg.SendMessage),
-		created:    time.Now(),
 		wake:       make(chan struct{}, 1),
 		sharedLogs: map[uint64]*sharedLog{},
 		unsaved:    map[uint64]savedPosition{},
@@ -164,6 +163,7 @@ func (s *Source) loadPositions(ctx context.Context) {
 		s.reportSaveError(err)
 		if err == nil {
 			s.positions = p
+			s.started = positions.FirstStart(s.conf.Disk, s.conf.Dir, time.Now(), 0)
 			return
 		}
 

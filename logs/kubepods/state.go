@@ -141,7 +141,7 @@ func (s containerState) nextAction(c Cursor, done uint64) (followAction, contain
 	isReading := func(r containerInstance) bool { return c.Instance == r.id && r.id != 0 }
 	finishedCurrent := isReading(s.current) && done == s.current.id
 	finishedPrevious := isReading(s.previous) && done == s.previous.id
-	isUnreadNewPod := s.isNewPod && c == Cursor{}
+	isUnreadNewPod := s.isNewPod && c == Cursor{Since: c.Since}
 	// An imported cursor has no instance, so only its time shows where it belongs.
 	predatesCurrent := c.Instance == 0 && c.hasLastLine() && c.Last.Time < s.startedAt
 

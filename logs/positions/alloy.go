@@ -127,5 +127,6 @@ func RemoveOutdated(disk vfs.FS, name string) {
 	// The marker comes first, or a full disk would remove the positions at every start.
 	if atomicfile.Write(disk, marker, current) == nil && err == nil {
 		_ = disk.Remove(name)
+		_ = disk.Remove(path.Join(path.Dir(name), startName))
 	}
 }

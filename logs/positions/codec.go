@@ -22,7 +22,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //
 //	| length uint32 | CRC-32C of the record uint32 | record |
 //
-// Records depend on earlier ones, so the first invalid one ends the file.
+// After invalid bytes, reading continues at the next record whose checksum is valid.
 type binaryCodec struct{}
 
 func (binaryCodec) fileHeader() string { return "divvy positions of files 1\n" }
@@ -33,23 +33,30 @@ func (binaryCodec) appendRecord(b, record []byte) []byte {
 	return append(b, record...)
 }
 
+// maxResyncBytes limits the records that are tried after invalid bytes, and so the cost of each attempt. It
+// exceeds a position with the longest path.
+const maxResyncBytes = 8 << 10
+
 func (c binaryCodec) splitRecords(content []byte) (records [][]byte, complete bool) {
-	rest, valid := bytes.CutPrefix(content, []byte(c.fileHeader()))
-	for valid && len(rest) >= 8 {
+	rest, complete := bytes.CutPrefix(content, []byte(c.fileHeader()))
+	isAligned := complete
+	for len(rest) > 8 {
 		size := int64(binary.LittleEndian.Uint32(rest))
 		sum := binary.LittleEndian.Uint32(rest[4:])
-		if size == 0 || size > int64(len(rest)-8) {
-			break
+
+		fits := size > 0 && size <= int64(len(rest)-8)
+		isPlausible := isAligned || size <= maxResyncBytes
+		isAligned = fits && isPlausible && crc32.Checksum(rest[8:8+size], castagnoli) == sum
+		if !isAligned {
+			complete = false
+			rest = rest[1:]
+			continue
 		}
 
-		record := rest[8 : 8+size]
-		if crc32.Checksum(record, castagnoli) != sum {
-			break
-		}
-		records = append(records, record)
+		records = append(records, rest[8:8+size])
 		rest = rest[8+size:]
 	}
-	return records, len(rest) == 0
+	return records, complete && len(rest) == 0
 }
 
 // A lineCodec writes each record as a line:

@@ -7,6 +7,9 @@
 //	Slots  positions       loki.source.docker, .kubernetes and .podlogs
 //	Table  positions.json  loki.source.kubernetes_events
 //
+// Each position has a checksum of its own, so damage costs only the positions that it touches. FirstStart keeps
+// the time before which a source may skip data in the file started.v1.
+//
 // A second after a source has read lines, it syncs the queues and then its positions. The source
 // waits meanwhile, so a sync that takes over 100 ms delays the next by ten times its duration.
 //

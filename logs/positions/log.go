@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
-// ErrDamaged is returned when part of a Log cannot be read.
+// ErrDamaged is returned when part of a Log or a Table cannot be read.
 var ErrDamaged = errors.New("the file is damaged")
 
 // A Log is a file to which changes of positions are appended, each with one write. Its user
@@ -69,9 +69,13 @@ func (l *Log) IsLost() bool {
 	return err == nil && !named
 }
 
-// Append adds a record. After an error the next record overwrites it.
-func (l *Log) Append(record []byte) error {
-	l.buf = l.codec.appendRecord(l.buf[:0], record)
+// Append adds records with one write. After an error the next records overwrite them.
+func (l *Log) Append(records ...[]byte) error {
+	l.buf = l.buf[:0]
+	for _, record := range records {
+		l.buf = l.codec.appendRecord(l.buf, record)
+	}
+
 	if err := l.writeAt(l.buf, l.end); err != nil {
 		return fmt.Errorf("write positions: %w", err)
 	}
@@ -79,11 +83,11 @@ func (l *Log) Append(record []byte) error {
 	return nil
 }
 
-// Rewrite replaces the file by one that has only the snapshot, which may be empty.
-func (l *Log) Rewrite(snapshot []byte) error {
+// Rewrite replaces the file by one that has only these records.
+func (l *Log) Rewrite(records ...[]byte) error {
 	content := []byte(l.codec.fileHeader())
-	if len(snapshot) > 0 {
-		content = l.codec.appendRecord(content, snapshot)
+	for _, record := range records {
+		content = l.codec.appendRecord(content, record)
 	}
 
 	// The new file is synced. An error must not prevent it, or the old one would grow without limit.

@@ -1,12 +1,15 @@
 package positions
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"path"
+	"slices"
 	"sync"
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
@@ -28,33 +31,76 @@ type Table[P comparable] struct {
 	changed bool
 }
 
+// A tableFile has each position twice:
+//
+//	{"version":2,"records":[
+//	{"crc":CRC-32C of the entry,"entry":{NAMESPACE:POSITION}},
+//	…
+//	],"namespaces":{NAMESPACE:POSITION,…}}
+//
+// A record is valid even if other lines are not. Version 1 has only the namespaces, which 0.6.0 reads.
 type tableFile[P any] struct {
-	Version    int          `json:"version"`
 	Namespaces map[string]P `json:"namespaces"`
 }
 
-// OpenTable reads the table in dir. If there is none, it starts with the result of inherit.
+type tableRecord struct {
+	CRC   uint32          `json:"crc"`
+	Entry json.RawMessage `json:"entry"`
+}
+
+func encodeTable[P any](known map[string]P) ([]byte, error) {
+	var records [][]byte
+	for _, namespace := range slices.Sorted(maps.Keys(known)) {
+		entry, err := json.Marshal(map[string]P{namespace: known[namespace]})
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, fmt.Appendf(nil, `{"crc":%d,"entry":%s}`, crc32.Checksum(entry, castagnoli), entry))
+	}
+
+	all, err := json.Marshal(known)
+	const format = `{"version":2,"records":[` + "\n%s\n" + `],"namespaces":%s}`
+	return fmt.Appendf(nil, format, bytes.Join(records, []byte(",\n")), all), err
+}
+
+// decodeTable adds the valid positions of a file to known, and reports whether the document is valid.
+func decodeTable[P any](text []byte, known map[string]P) (complete bool) {
+	var file tableFile[P]
+	complete = json.Unmarshal(text, &file) == nil
+	if complete {
+		maps.Copy(known, file.Namespaces)
+	}
+
+	for line := range bytes.Lines(text) {
+		var r tableRecord
+		err := json.NewDecoder(bytes.NewReader(line)).Decode(&r)
+		if err == nil && r.CRC == crc32.Checksum(r.Entry, castagnoli) {
+			_ = json.Unmarshal(r.Entry, &known) // encodeTable has written it
+		}
+	}
+	return complete
+}
+
+// OpenTable reads the table in dir. If there is none, it starts with the result of inherit. With
+// ErrDamaged it returns a table that has the valid positions.
 func OpenTable[P comparable](disk vfs.FS, dir string, inherit func() (map[string]P, error)) (*Table[P], error) {
 	t := &Table[P]{disk: disk, name: path.Join(dir, "positions.json"), known: map[string]P{}}
 	RemoveOutdated(disk, t.name)
 
-	var file tableFile[P]
 	text, err := atomicfile.Read(disk, t.name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		file.Namespaces, err = inherit()
+		inherited, err := inherit()
 		if err != nil {
 			return nil, err
 		}
+		maps.Copy(t.known, inherited)
 	case err != nil:
 		return nil, fmt.Errorf("read positions: %w", err)
-	default:
-		if err := json.Unmarshal(text, &file); err != nil {
-			return nil, fmt.Errorf("read positions: %w; repair %s, or remove it to read the logs again", err, t.name)
-		}
+	case !decodeTable(text, t.known):
+		t.changed = true
+		return t, fmt.Errorf("read positions from %s: %w", t.name, ErrDamaged)
 	}
-
-	maps.Copy(t.known, file.Namespaces)
 	return t, nil
 }
 
@@ -95,7 +141,7 @@ func (t *Table[P]) Save() error {
 		_ = t.SyncLines()
 	}
 
-	text, err := json.Marshal(tableFile[P]{Version: 1, Namespaces: known})
+	text, err := encodeTable(known)
 	if err == nil {
 		err = atomicfile.Write(t.disk, t.name, text)
 	}

@@ -141,14 +141,22 @@ func (r *fixture) restart() {
 		info, _ := statFile(f)
 		return r.birthTimes[info.id]
 	}
-	if err := r.store.open(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
+	if err := r.store.open(r.disk, "data", r.clock); err != nil && !strings.Contains(err.Error(), "damaged") {
 		r.t.Fatal(err)
 	}
 	r.setWatcher(&filematch.Watcher{}) // no notifications: only the clock triggers checks
-	r.policy.started = r.clock
+	r.policy.markStarted(r.clock)
 	r.positionGroup.join(r.member)
 	r.SetTargets(r.targets)
 	r.SetSink(r.sink)
+}
+
+// startFirstAfter moves the clock, and starts a Tailer with an empty disk.
+func (r *fixture) startFirstAfter(d time.Duration) {
+	r.t.Helper()
+	r.clock = r.clock.Add(d)
+	r.disk = vfs.NewMem()
+	r.restart()
 }
 
 // logTo redirects the logger that all parts share, until the next restart.

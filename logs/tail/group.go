@@ -49,6 +49,16 @@ func (c *PositionGroup) leave(m *groupMember) {
 	}
 }
 
+func (c *PositionGroup) listMembers() []*groupMember {
+	if c == nil {
+		return nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.members)
+}
+
 // findPosition copies the position that another member has for the content of f to the store of m.
 // wait is true if a member is still reading that content, or is busy.
 func (m *groupMember) findPosition(f *file, now time.Time) (own *position, wait bool) {
@@ -63,11 +73,7 @@ func (m *groupMember) findPosition(f *file, now time.Time) (own *position, wait 
 		return nil, true
 	}
 
-	c.mu.Lock()
-	members := slices.Clone(c.members)
-	c.mu.Unlock()
-
-	for _, other := range members {
+	for _, other := range c.listMembers() {
 		if other == m {
 			continue
 		}
@@ -81,6 +87,13 @@ func (m *groupMember) findPosition(f *file, now time.Time) (own *position, wait 
 		}
 	}
 	return nil, false
+}
+
+// isSelectedElsewhere reports whether another member with the same sinks has a target for path.
+func (m *groupMember) isSelectedElsewhere(path string) bool {
+	return slices.ContainsFunc(m.positionGroup.listMembers(), func(other *groupMember) bool {
+		return other != m && logs.SameSinks(m.inbox.loadSink(), other.inbox.loadSink()) && other.inbox.hasTarget(path)
+	})
 }
 
 // copyPosition adds a position for f that continues p, the position of another member.

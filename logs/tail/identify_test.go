@@ -104,28 +104,12 @@ func TestContentDecidesWhereAFileIsRead(t *testing.T) {
 func TestOlderNeighbourWithTheSameHeaderIsNotRead(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log.1", "time,value\n")
-	r.advance(time.Minute)
+	r.startFirstAfter(time.Minute)
 	r.write("app.log", "time,value\n")
 	r.advance(tick)
 	r.write("app.log.1", "1,2\n")
 	r.truncate("app.log")
 	r.expectFiles(map[string]int{"app.log": 1})
-}
-
-func TestUnseenRotatedFileIsReportedAndNotRead(t *testing.T) {
-	r := newFixture(t, Settings{})
-	r.write("app.log", lines(0, 2))
-	r.advance(tick)
-	r.rename("app.log", "app.log.2")
-	r.write("app.log.1", lines(2, 4))
-	r.write("app.log", lines(4, 6))
-	r.restart()
-	var log bytes.Buffer
-	r.logTo(&log)
-	r.expectFiles(map[string]int{"app.log": 4})
-	if strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), r.path("app.log.1")) {
-		t.Errorf("the log is %q", &log)
-	}
 }
 
 // writeAt writes without changing the time of the file, as mmap may.
@@ -166,7 +150,7 @@ func TestPreallocatedFileIsFollowed(t *testing.T) {
 	for _, fromEnd := range []bool{false, true} {
 		r := newFixture(t, Settings{FromEnd: fromEnd})
 		r.write("app.log", "line 0\n"+strings.Repeat("\x00", 3<<20))
-		r.policy.started = r.clock.Add(time.Second)
+		r.startFirstAfter(time.Second)
 		for n := 1; n < 6; n++ {
 			r.advance(time.Hour)
 			r.writeAt("app.log", len(lines(0, n)), lines(n, n+1))

@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/divvy-collector/divvy/logs"
@@ -49,6 +50,12 @@ func (in *inbox) changeDesired(change func(*desiredState)) {
 	if in.watcher != nil {
 		in.watcher.Wake()
 	}
+}
+
+func (in *inbox) hasTarget(path string) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.ContainsFunc(in.desired.targets, func(t telemetry.Target) bool { return t.Get(filematch.Path) == path })
 }
 
 func (in *inbox) loadSink() logs.Sink {

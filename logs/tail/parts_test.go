@@ -108,8 +108,9 @@ func TestStartPolicyPrefersImportedOffset(t *testing.T) {
 		opened := openText(t, "a\nb\nc", &log{})
 		s := startPolicy{
 			settings: &Settings{FromEnd: fromEnd}, store: openEmptyStore(t),
-			started: time.Now().Add(time.Hour), imported: importedPositions{opened.path: imported},
+			imported: importedPositions{opened.path: imported},
 		}
+		s.store.firstStart = time.Now().Add(time.Hour)
 		if got, err := s.findFirstLine(opened); got != want || err != nil {
 			t.Errorf("from end %t, imported %v: got %d, %v; want %d", fromEnd, imported, got, err, want)
 		}

@@ -108,7 +108,7 @@ func readBefore(r io.ReaderAt, off int64) ([]byte, error) {
 	return nil, err
 }
 
-// A record of the store is a sequence of positions:
+// A record of the store is one position. Up to 0.6.0 it is a sequence of them:
 //
 //	| key | flags | device | inode | off | head | headSize | tail | at | path | name |
 //

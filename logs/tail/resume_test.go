@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/atomicfile"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/filematch"
 	"github.com/divvy-collector/divvy/logs/positions"
@@ -81,21 +82,64 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 func TestTailFromEnd(t *testing.T) {
 	r := newFixture(t, Settings{FromEnd: true}, "app.log", "new.log")
 	r.write("app.log", "line x\nline y\nli")
-	r.clock = r.clock.Add(time.Minute) // so the file is older than the process
-	r.policy.started = r.clock
+	r.startFirstAfter(time.Minute)
 	r.advance(tick)
 	r.write("app.log", "ne 0\n")
 	r.advance(tick)
 	r.expectLines(upTo(1)...)
-	r.policy.started = time.Now().Add(-time.Minute)
 	r.write("new.log", "line 1\n")
 	r.advance(tick)
 	r.expectLines(upTo(2)...)
 	r.rename("app.log", "app.log.1")
 	r.write("app.log", "line 2\n")
-	r.policy.started = r.clock
 	r.advance(tick)
 	r.expectLines(upTo(3)...)
+}
+
+func TestTailFromEndReadsAFileThatAppearsDuringARestart(t *testing.T) {
+	for _, hasBirthTimes := range []bool{true, false} {
+		r := newFixture(t, Settings{FromEnd: true}, "app.log", "new.log")
+		forgetBirths := func() {
+			if !hasBirthTimes {
+				clear(r.birthTimes)
+			}
+		}
+
+		r.write("app.log", "old\n")
+		r.startFirstAfter(time.Minute)
+		r.write("app.log", "as old as the first poll\n")
+		forgetBirths()
+		r.advance(tick)
+
+		r.write("new.log", lines(0, 3))
+		forgetBirths()
+		r.clock = r.clock.Add(time.Second)
+		r.restart()
+		r.advance(tick)
+		r.expectLines(upTo(3)...)
+	}
+}
+
+// With tail_from_end, the log whose position is lost must not skip the lines of the downtime.
+func TestDamagedPositionRepeatsOneLogAndSkipsNothing(t *testing.T) {
+	names := []string{"a.log", "b.log", "c.log"}
+	r := newFixture(t, Settings{FromEnd: true}, names...)
+	for _, name := range names {
+		r.write(name, "old of "+name+"\n")
+	}
+	r.startFirstAfter(time.Minute)
+	r.advance(tick)
+
+	for _, name := range names {
+		r.write(name, "new of "+name+"\n")
+	}
+	content, err := atomicfile.Read(r.disk, "data/positions")
+	r.must(err)
+	content[60] ^= 1
+	r.must(atomicfile.Write(r.disk, "data/positions", content))
+
+	r.restart()
+	r.expectFiles(map[string]int{"a.log": 2, "b.log": 1, "c.log": 1})
 }
 
 // Labels are not part of a position.

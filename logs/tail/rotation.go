@@ -10,15 +10,22 @@ const (
 	copySlack = 5 * time.Second       // by which a copy may be older than the last read of its original
 )
 
-// findRotatedFiles resumes the unfinished content of a log that has been renamed, copied or
-// compressed while no file was open for it.
+// findRotatedFiles opens the rotated files of a log that have unread lines.
 func (c *contentTracker) findRotatedFiles(l *log, now time.Time) {
+	since := c.policy.findUnseenTime(l)
+	c.resumeUnfinished(l, now)
+	c.startUnseen(l, since, now)
+	l.searched = now.UnixNano()
+}
+
+// resumeUnfinished resumes the content of a log that has been renamed, copied or compressed while no
+// file was open for it.
+func (c *contentTracker) resumeUnfinished(l *log, now time.Time) {
 	if c.store.findLatest(l.path) == nil {
 		return
 	}
 
 	paths := c.search.listRelatives(l, now)
-	since := c.store.findReadTime(l.path)
 	for _, p := range c.store.listRelatives(l.path) {
 		if p.path != l.path || !c.needsFile(p) {
 			continue
@@ -42,9 +49,38 @@ func (c *contentTracker) findRotatedFiles(l *log, now time.Time) {
 			c.findMovedFile(l, p, now)
 		}
 	}
+}
 
-	c.search.reportUnreadFiles(l, paths, max(since, l.searched), now)
-	l.searched = now.UnixNano()
+// startUnseen reads the unseen files of a log from their start, under the name of the log.
+func (c *contentTracker) startUnseen(l *log, since int64, now time.Time) {
+	target := c.targets.byPath[l.path]
+	if target == nil {
+		return
+	}
+
+	current := target.file
+	if current != nil && current.pos != nil && !current.pos.isEmpty() {
+		return // the log has not been rotated
+	}
+
+	for _, path := range c.search.findUnseen(l, current, since, now) {
+		// A selected file is read under its own name.
+		isSkippedArchive := trimCompression(path) != path && c.settings.Format == ""
+		isReadByTarget := c.targets.byPath[path] != nil && !isSkippedArchive && !c.targets.isSecondName(l)
+		if isReadByTarget || c.member.isSelectedElsewhere(path) {
+			continue
+		}
+
+		var p *position
+		isOpened := c.opener.inspectFile(path, now, func(f *file) bool {
+			p = c.store.add(f.id, l.path, max(f.modified, f.birthTime))
+			p.extendHead(f.src, headBytes)
+			return true
+		})
+		if isOpened {
+			c.resumeRotated(p, path, (*file).isFileOf, now)
+		}
+	}
 }
 
 // needsFile reports whether p may have unread lines, but no open file.

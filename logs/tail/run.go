@@ -57,7 +57,8 @@ func (t *Tailer) start() {
 	t.filesMu.Lock()
 	defer t.filesMu.Unlock()
 
-	if err := t.store.open(t.cfg.FS, filepath.ToSlash(t.cfg.Dir)); err != nil {
+	now := t.now()
+	if err := t.store.open(t.cfg.FS, filepath.ToSlash(t.cfg.Dir), now); err != nil {
 		t.cfg.Log.Warn("cannot read or write the positions of files; lines may be sent twice", "err", err)
 	}
 
@@ -67,7 +68,7 @@ func (t *Tailer) start() {
 	}
 	t.setWatcher(watcher)
 
-	t.policy.started = t.now()
+	t.policy.markStarted(now)
 	t.cfg.PositionGroup.join(t.member)
 }
 
@@ -114,6 +115,7 @@ func (t *Tailer) poll(now time.Time) time.Time {
 	}
 
 	if now.Sub(t.pruned) > time.Minute {
+		t.policy.markObserved(t.pruned)
 		t.pruned = now
 		t.store.restoreFile()
 		t.store.prune(now, func(p *position) bool {

@@ -1,19 +1,14 @@
 package tail
 
 import (
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/divvy-collector/divvy/base/condition"
 )
 
 // A rotationSearch examines the rotated files of logs on disk. It changes neither positions nor
 // open files.
 type rotationSearch struct {
-	faults  *condition.Set
-	logger  *slog.Logger
 	opener  *fileOpener
 	store   *positionStore
 	targets *targetSet
@@ -59,33 +54,4 @@ func (s *rotationSearch) hasFile(p *position, f *file, now time.Time) bool {
 	return slices.ContainsFunc(paths, func(path string) bool {
 		return path != f.path && resolvesTo(path, p.id) && s.opener.inspectFile(path, now, isFileOfPosition)
 	})
-}
-
-// reportUnreadFiles logs the unselected files that seem to have been created and rotated unseen.
-func (s *rotationSearch) reportUnreadFiles(l *log, paths []string, since int64, now time.Time) {
-	isNew := func(f *file) bool {
-		isKnown := func(p *position) bool {
-			if p.id == f.id {
-				return true
-			}
-			return p.headSize > 0 && p.matchesHead(f.src)
-		}
-		return f.birthTime >= since && !slices.ContainsFunc(s.store.listRelatives(l.path), isKnown)
-	}
-
-	for _, path := range paths {
-		info, err := statPath(path)
-		if err != nil || info.size == 0 || info.modified < since {
-			continue
-		}
-		if s.targets.byPath[path] != nil || !canRotateTo(s.targets.resolvePath(l), path) {
-			continue
-		}
-
-		if s.opener.inspectFile(path, now, isNew) {
-			s.logger.Warn("a new file looks like a rotated log, but no target selects it, so it is not read; "+
-				"use a pattern to read it", "path", path, "log", l.path)
-			reportSuspectedLoss(s.faults, path, "it looks like a rotated log, but no target selects it; use a pattern to read it")
-		}
-	}
 }

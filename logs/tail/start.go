@@ -28,10 +28,32 @@ type startPolicy struct {
 	store    *positionStore
 
 	started  time.Time // of Run
+	observed time.Time // a log that has been created before it is not new when it becomes a target
 	imported importedPositions
 
 	// awaited says why no file is read yet, or is nil. Any goroutine may load it.
 	awaited atomic.Pointer[string]
+}
+
+// markStarted records the start of Run. The store must be open.
+func (s *startPolicy) markStarted(now time.Time) {
+	s.started = now
+	s.observed = s.store.findLastActivity().Add(-discoveryLag)
+}
+
+// markObserved records the time of a poll that is at least discoveryLag ago. It ignores the zero time.
+func (s *startPolicy) markObserved(at time.Time) {
+	if !at.IsZero() {
+		s.observed = at
+	}
+}
+
+// findUnseenTime returns since when a log may have had files that divvy has not seen, in Unix ns.
+func (s *startPolicy) findUnseenTime(l *log) int64 {
+	if s.store.findLatest(l.path) != nil {
+		return max(s.store.findReadTime(l.path), l.searched) - int64(clockStep)
+	}
+	return max(s.store.firstStart.UnixNano(), s.observed.UnixNano(), l.searched)
 }
 
 // importPositions reads Alloy's file in the directory of this component, or else the legacy file.
@@ -124,7 +146,7 @@ func (s *startPolicy) findFirstLine(f *file) (int64, error) {
 		return 0, nil
 	}
 
-	fromEnd := s.settings.FromEnd && f.birthTime < s.started.UnixNano() && !s.isRotatedUnseen(f)
+	fromEnd := s.settings.FromEnd && s.isOld(f) && !s.isRotatedUnseen(f)
 	if value, ok := s.imported.findValue(f.path, f.log.labels); ok {
 		off, err := strconv.ParseInt(value, 10, 64)
 		switch {
@@ -142,6 +164,23 @@ func (s *startPolicy) findFirstLine(f *file) (int64, error) {
 		return 0, nil
 	}
 	return f.findLastLine(), nil
+}
+
+// isOld reports whether the content of f, which has no position, counts as older than the first start.
+func (s *startPolicy) isOld(f *file) bool {
+	first := s.store.firstStart
+	hasChanged := f.modified >= first.UnixNano()
+
+	switch {
+	case hasChanged && s.store.isDamaged: // its position may be lost, and with it the start of its unread lines
+		return false
+	case f.birthTime != 0:
+		return f.birthTime < first.UnixNano()
+	}
+
+	// The file system has no times of creation.
+	isAtFirstStart := first.Equal(s.started) && f.opened.Sub(first) < discoveryLag
+	return !hasChanged || isAtFirstStart
 }
 
 // isRotatedUnseen reports whether f is a rotated file of a known log, and has been written since

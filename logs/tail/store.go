@@ -33,13 +33,17 @@ type positionStore struct {
 	byName  map[string]map[*position]bool // by findLogName of their paths
 	lastKey uint64
 
+	firstStart time.Time // of the source
+	isDamaged  bool      // open may have lost positions
+
 	unsaved, dropped []*position
 	buf              []byte
+	records          [][]byte // parts of buf
 }
 
 // open reads the positions in dir, and rewrites them. After an error the store is usable, but
 // may lack some.
-func (s *positionStore) open(disk vfs.FS, dir string) error {
+func (s *positionStore) open(disk vfs.FS, dir string, now time.Time) error {
 	*s = positionStore{
 		log:    positions.NewFileLog(disk, dir),
 		byKey:  map[uint64]*position{},
@@ -49,6 +53,8 @@ func (s *positionStore) open(disk vfs.FS, dir string) error {
 	}
 
 	s.log.RemoveOutdated()
+	s.firstStart = positions.FirstStart(disk, dir, now, discoveryLag)
+
 	records, err := s.log.Read()
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -59,9 +65,9 @@ func (s *positionStore) open(disk vfs.FS, dir string) error {
 	for _, record := range records {
 		if !decodeRecord(record, s.byKey) {
 			err = positions.ErrDamaged
-			break
 		}
 	}
+	s.isDamaged = err != nil
 
 	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
 		s.lastKey = key
@@ -142,6 +148,15 @@ func (s *positionStore) findReadTime(path string) (at int64) {
 	return at
 }
 
+// findLastActivity returns the latest time at which the source is known to have run.
+func (s *positionStore) findLastActivity() time.Time {
+	at := s.firstStart.UnixNano()
+	for _, p := range s.byKey {
+		at = max(at, p.at)
+	}
+	return time.Unix(0, at)
+}
+
 // add returns a new position at the start of a file.
 func (s *positionStore) add(id inode, path string, at int64) *position {
 	s.lastKey++
@@ -206,26 +221,33 @@ func (s *positionStore) save() error {
 	}
 
 	s.buf = s.buf[:0]
+	s.records = s.records[:0]
 	for _, p := range s.unsaved {
 		if s.byKey[p.key] == p {
-			s.buf = appendPosition(s.buf, p, false)
+			s.addRecord(p, false)
 		}
 	}
 	for _, p := range s.dropped {
-		s.buf = appendPosition(s.buf, p, true)
+		s.addRecord(p, true)
 	}
-	return s.finishSave(s.log.Append(s.buf))
+	return s.finishSave(s.log.Append(s.records...))
+}
+
+func (s *positionStore) addRecord(p *position, dropped bool) {
+	from := len(s.buf)
+	s.buf = appendPosition(s.buf, p, dropped)
+	s.records = append(s.records, s.buf[from:])
 }
 
 // rewrite replaces the file by one that has each position once.
 func (s *positionStore) rewrite() error {
-	var snapshot []byte
+	var records [][]byte
 	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
 		p := *s.byKey[key]
 		p.pathSaved = false
-		snapshot = appendPosition(snapshot, &p, false)
+		records = append(records, appendPosition(nil, &p, false))
 	}
-	return s.finishSave(s.log.Rewrite(snapshot))
+	return s.finishSave(s.log.Rewrite(records...))
 }
 
 func (s *positionStore) finishSave(err error) error {

@@ -32,7 +32,7 @@ func TestTrimRotation(t *testing.T) {
 
 func openStore(disk vfs.FS, dir string) (*positionStore, error) {
 	s := &positionStore{}
-	return s, s.open(disk, dir)
+	return s, s.open(disk, dir, time.Now())
 }
 
 var errDead = errors.New("the process is dead")
@@ -112,11 +112,24 @@ func TestPositionsSurviveKillAtEachWrite(t *testing.T) {
 		if err != nil && !strings.Contains(err.Error(), "damaged") {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		// A write that returned an error may still be complete on disk.
-		if got := next.formatPositions(); got != saved && got != tried {
-			t.Fatalf("seed %d: found\n%s\nwant\n%s", seed, got, saved)
+		// A write that returned an error may still have stored some of its positions.
+		got := next.formatPositions()
+		for key := range s.lastKey + 1 {
+			if p := findLine(got, key); p != findLine(saved, key) && p != findLine(tried, key) {
+				t.Fatalf("seed %d, key %d: found\n%s\nwant\n%s", seed, key, got, saved)
+			}
 		}
 	}
+}
+
+// findLine returns the line of a key in the result of formatPositions, or "".
+func findLine(text string, key uint64) string {
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, fmt.Sprint(key, " ")) {
+			return line
+		}
+	}
+	return ""
 }
 
 // A temporarily full disk loses no position.

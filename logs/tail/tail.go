@@ -31,6 +31,9 @@ const (
 	lastLineTimeout = 10 * time.Minute // for a last line without a newline
 	deletedTimeout  = 30 * time.Second
 	renamedTimeout  = 10 * time.Minute
+
+	// discoveryLag is the time that a new file may take to become a target: several scans of a pattern.
+	discoveryLag = time.Minute
 )
 
 // Config has the settings that never change.
@@ -55,7 +58,7 @@ type Settings struct {
 	Format string
 	Delay  time.Duration // after the last change of a compressed file, before it is read
 
-	FromEnd bool // files that are older than the Tailer are read from their end
+	FromEnd bool // files that are older than the first start are read from their end
 
 	// MinPoll and MaxPoll are the intervals for a changing and an idle file without notifications.
 	// With thousands of files the interval exceeds MaxPoll.
@@ -168,7 +171,7 @@ func newTailer(cfg Config, s Settings, now func() time.Time) *Tailer {
 	b := &batch{cutLines: t.metrics.cutLines}
 
 	faults := cfg.Flow.Ledger().Conditions()
-	search := &rotationSearch{faults: faults, logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
+	search := &rotationSearch{opener: t.opener, store: t.store, targets: t.targets}
 	t.policy = &startPolicy{faults: faults, logger: cfg.Log, settings: t.settings, store: t.store}
 	t.member = &groupMember{
 		positionGroup: cfg.PositionGroup,

@@ -13,6 +13,7 @@ func (c *Collector) newSweeper(kinds []component.Kind) *cleanup.Sweeper {
 	for _, kind := range kinds {
 		byName[kind.Name] = cleanup.Kind{Data: kind.Data, Traits: kind.Traits}
 	}
+	byName["local.file_match"] = cleanup.Kind{IsCache: true} // it stores only the time of its last scan
 
 	return cleanup.New(cleanup.Config{
 		Dir:   c.cfg.StoragePath,

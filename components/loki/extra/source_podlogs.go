@@ -41,7 +41,7 @@ type podLogsArguments struct {
 
 	Isolation args.Isolation `alloy:",squash"`
 
-	// FromEnd skips the lines that a container wrote before it was first discovered.
+	// FromEnd skips the lines that containers wrote before the first start.
 	FromEnd bool `alloy:"tail_from_end,attr,optional"`
 
 	// KeepMeta keeps labels that start with __ for later stages.
