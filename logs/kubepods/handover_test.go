@@ -530,7 +530,9 @@ func TestRestartOfAllNodesRepeatsNoLine(t *testing.T) {
 // The containers write before the first start, and between the two processes, which list them only then.
 func TestFromEndAppliesOnlyAtTheFirstStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api, sink, disk := kubefake.NewKubelet(), &recordingSink{}, vfs.NewMem()
+		api := kubefake.NewKubelet()
+		sink := &recordingSink{}
+		disk := vfs.NewMem()
 		run := func(targets ...telemetry.Target) {
 			time.Sleep(time.Minute)
 			set := Settings{API: &rest.Config{Host: "http://api", Transport: api}, Next: sink, View: cell.New(owner.Alone("a")), FromEnd: true}
