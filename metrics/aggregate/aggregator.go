@@ -90,6 +90,9 @@ type Aggregator struct {
 	takeovers    map[int]takeover // by the index of the input; usually nil
 	takeoversDue int64            // no takeover ends earlier; Unix ms
 
+	returning    map[telemetry.Handle]*returningGauge // by the handle of the next sink
+	hasReturning atomic.Bool                          // may be read without mu
+
 	trialEnd  int64                    // the time of the latest sample in a trial
 	converted histogram.FloatHistogram // scratch space
 }
@@ -110,6 +113,8 @@ func New(cfg Config, settings Settings) *Aggregator {
 		starts: newStartTable(),
 		clock:  time.Now,
 		usage:  usageTable{},
+
+		returning: map[telemetry.Handle]*returningGauge{},
 	}
 
 	a.node = sharding.New(sharding.Config{
@@ -154,8 +159,10 @@ func (a *Aggregator) NoteInserted() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
+	// The configured rules have not been in effect, so they are no former ones.
 	a.isAsking = true
-	a.updatePolicyLocked()
+	a.policy.Store(&policy{epoch: telemetry.NextEpoch(), since: time.Now().UnixMilli(), rules: newRuleList(nil)})
+	a.inputs.markOutdated()
 }
 
 // updatePolicyLocked publishes the rules that are in effect. The caller must hold mu.

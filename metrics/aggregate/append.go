@@ -22,6 +22,10 @@ func (a *Aggregator) Append(b *telemetry.Batch) error {
 	}
 
 	samples := len(b.Samples) + len(b.Histograms)
+	if a.hasReturning.Load() {
+		b = a.removeHeldBack(b)
+	}
+
 	if !a.hasInputs(b) {
 		passing := *b
 		passing.Epoch = nextEpoch

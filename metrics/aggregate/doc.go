@@ -32,11 +32,12 @@
 // bounds.
 //
 // When a rule takes over a raw series, that continues until the output replaces it (takeover.go).
-// When a rule gives up a series, the release of its handle withdraws the input.
+// When a rule gives up a series, the release of its handle withdraws the input (returning.go).
+// A start with other rules than at the last stop is treated like a reload (stored_rules.go).
 //
 // Invariant: a batch without inputs is passed on as it is.
 //
 // Limitations: Flush does not make inputs durable, which is safe only because their values are
 // cumulative. Exemplars and start timestamps of inputs are dropped. Raw series get no marker if the
-// rule comes with a restart of the only node.
+// rule comes with a start that has no stored rules.
 package aggregate

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/metrics/aggregate/shard"
 	"github.com/divvy-collector/divvy/metrics/aggregate/sharding"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
@@ -18,6 +19,8 @@ type policy struct {
 	since  int64 // Unix ms
 	rules  ruleList
 	former []formerRules
+
+	isStored bool // the previous process has had it
 }
 
 // formerRules were in effect recently, so a receiver may still have the series that they passed.
@@ -25,21 +28,33 @@ type formerRules struct {
 	rules ruleList
 	until time.Time
 	plan  *takeoverPlan // for those series
+
+	isStored bool
 }
 
 // replace returns the next policy.
 func (p *policy) replace(rules ruleList, now time.Time, settings Settings) *policy {
 	// Every series has a sample within one interval, also if its target moves meanwhile.
 	recent := 2*settings.Interval + settings.Delay
+	if p.isStored {
+		// Discovery and the cluster may provide targets late, and queries see their series for this long.
+		recent = max(recent, shard.Lookback*time.Millisecond)
+	}
 
 	// Without rules so far, the component may be new on some node, whose shards cannot write at once.
+	// Nor can those of a process that has just started.
 	start := now
-	if len(p.rules.all) == 0 {
+	if len(p.rules.all) == 0 || p.isStored {
 		start = now.Add(max(sharding.StartTime-settings.Interval-settings.Delay, 0))
 	}
 
 	former := slices.DeleteFunc(slices.Clone(p.former), func(f formerRules) bool { return !now.Before(f.until) })
-	former = append(former, formerRules{rules: p.rules, until: start.Add(recent), plan: planTakeover(start, settings)})
+	former = append(former, formerRules{
+		rules:    p.rules,
+		until:    start.Add(recent),
+		plan:     planTakeover(start, settings),
+		isStored: p.isStored,
+	})
 	return &policy{epoch: telemetry.NextEpoch(), since: now.UnixMilli(), rules: rules, former: former}
 }
 
@@ -57,6 +72,20 @@ func (p *policy) findTakeover(lset labels.Labels, typ sampleType) *takeoverPlan 
 		}
 	}
 	return nil
+}
+
+// findFormerRule returns the latest recent rule that has replaced a series, or nil, and whether it is one of
+// the previous process.
+func (p *policy) findFormerRule(lset labels.Labels, typ sampleType) (rule *aggregation.Rule, isStored bool) {
+	for _, f := range slices.Backward(p.former) {
+		if !time.Now().Before(f.until) {
+			continue
+		}
+		if rule := f.rules.find(lset, typ); !passesRaw(rule) {
+			return rule, f.isStored
+		}
+	}
+	return nil, false
 }
 
 // A sampleType has the properties of samples on which the choice of a rule depends.

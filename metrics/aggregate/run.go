@@ -49,10 +49,12 @@ func (a *Aggregator) Run(ctx context.Context) {
 		return
 	}
 
+	r.loadRules()
 	r.loadState()
 	isShutdown := r.serve(ctx)
 	if isShutdown {
 		r.saveHandover()
+		r.saveRules()
 		return
 	}
 
@@ -117,7 +119,7 @@ func (r *runner) sleep(ctx context.Context) {
 // advance makes and carries out one plan. It reports whether the node has nothing left to send.
 func (r *runner) advance(ctx context.Context) (isDone bool) {
 	plan, isDone := r.makePlan()
-	r.endRawSeries()
+	r.switchRawSeries()
 	r.writeOutputs(plan)
 	r.reports.logLacking(plan.Lacking)
 

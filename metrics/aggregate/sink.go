@@ -17,12 +17,18 @@ func (a *Aggregator) Resolve(lset telemetry.Labels, md *telemetry.Metadata) tele
 	}
 
 	p := a.policy.Load()
-	if rule, typ := p.rules.findAny(lset, floats); rule != nil {
-		if h, ok := a.resolveInput(match{p, rule, typ, floats == gaugeFloats}, lset, aggregation.WithoutHint(md)); ok {
+	rule, typ := p.rules.findAny(lset, floats)
+	m := match{p, rule, typ, floats == gaugeFloats}
+	if rule != nil {
+		if h, ok := a.resolveInput(m, lset, aggregation.WithoutHint(md)); ok {
+			a.leaveFormerGroup(m, lset, aggregation.WithoutHint(md), telemetry.Dropped)
 			return h
 		}
 	}
-	return a.next.Resolve(lset, md)
+
+	h := a.next.Resolve(lset, md)
+	a.leaveFormerGroup(m, lset, aggregation.WithoutHint(md), h)
+	return h
 }
 
 // A match is the result of ruleList.findAny.
@@ -97,6 +103,10 @@ func (a *Aggregator) withdrawMistakenLocked(p *policy, lset telemetry.Labels) {
 
 // Release releases handles: see telemetry.Sink.
 func (a *Aggregator) Release(handles []telemetry.Handle) {
+	if a.hasReturning.Load() {
+		a.releaseReturning(handles)
+	}
+
 	for _, h := range handles {
 		if h.Sink() == a.id {
 			a.next.Release(a.releaseInputs(handles))
@@ -160,16 +170,18 @@ func (a *Aggregator) withdrawIfUnmatchedLocked(index int, in *input) {
 	}
 
 	lset, _ := a.inputs.describe(in)
-	if rule, _ := a.policy.Load().rules.findAny(lset, floats); rule != nil {
+	rule, _ := a.policy.Load().rules.findAny(lset, floats)
+	if rule != nil {
 		a.inputs.identity.Compute(rule, lset, nil)
 		if a.inputs.identity.Series == in.Series {
 			return
 		}
+	}
 
-		// A gauge stays in its former output until the current scrape, with which it enters the new one.
-		if in.Group.Kind() == wire.Gauge && in.Last != 0 && !rule.Preview {
-			in.Last = max(in.Last, a.clock().UnixMilli()-1)
-		}
+	// A gauge stays in its former output until the current scrape, with which it enters the new one or returns.
+	isPreview := rule != nil && rule.Preview
+	if in.Group.Kind() == wire.Gauge && in.Last != 0 && !isPreview {
+		in.Last = max(in.Last, a.clock().UnixMilli()-1)
 	}
 
 	a.node.Withdraw(&in.Input)

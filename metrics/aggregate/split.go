@@ -36,6 +36,7 @@ type unresolvedSeries struct {
 	labels telemetry.Labels
 	md     *telemetry.Metadata
 	handle telemetry.Handle
+	value  float64 // for appendRaw
 }
 
 var splits = sync.Pool{New: func() any { return new(split) }}

@@ -172,40 +172,49 @@ func (a *Aggregator) collectRawSeriesLocked(now int64) (batches map[markerBatch]
 
 		lset, md := a.inputs.describe(in)
 		raw := unresolvedSeries{labels: lset, md: md, handle: a.inputs.replaceRaw(index, rawSeries{})}
+		raw.value = math.Float64frombits(value.StaleNaN)
 		batch := markerBatch{key: t.key, t: end}
 		batches[batch] = append(batches[batch], raw)
 	}
 	return batches, holds
 }
 
-// endRawSeries appends the staleness markers that are due.
-func (a *Aggregator) endRawSeries() {
+// switchRawSeries appends the staleness markers, and the samples of returning gauges, that are due.
+func (a *Aggregator) switchRawSeries() {
 	a.mu.Lock()
+	returning := a.collectReturningLocked(time.Now().UnixMilli())
 	batches, holds := a.collectRawSeriesLocked(time.Now().UnixMilli())
 	a.mu.Unlock()
 	if len(holds) > 0 {
 		a.Release(holds)
 	}
 
+	for batch, list := range returning {
+		a.appendRaw(batch, list)
+	}
 	for batch, list := range batches {
-		for range maxAppendAttempts {
-			if err := a.appendMarkers(batch, list); !errors.Is(err, telemetry.ErrEpoch) {
-				break
-			}
-		}
+		a.appendRaw(batch, list)
 		for _, raw := range list {
 			a.next.Release([]telemetry.Handle{raw.handle})
 		}
 	}
 }
 
-func (a *Aggregator) appendMarkers(batch markerBatch, list []unresolvedSeries) error {
+func (a *Aggregator) appendRaw(batch markerBatch, list []unresolvedSeries) {
+	for range maxAppendAttempts {
+		if err := a.tryAppendRaw(batch, list); !errors.Is(err, telemetry.ErrEpoch) {
+			return
+		}
+	}
+}
+
+func (a *Aggregator) tryAppendRaw(batch markerBatch, list []unresolvedSeries) error {
 	b := telemetry.Batch{Epoch: a.next.Epoch(), Key: batch.key, Scope: a.cfg.ID}
 	var handles []telemetry.Handle
 	for _, raw := range list {
 		if h := a.next.Resolve(raw.labels, raw.md); h != telemetry.Dropped {
 			handles = append(handles, h)
-			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: batch.t, V: math.Float64frombits(value.StaleNaN)})
+			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: batch.t, V: raw.value})
 		}
 	}
 	defer a.next.Release(handles)

@@ -5,6 +5,10 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 )
 
 func TestApplyingAPreviewLeavesNoGap(t *testing.T) {
@@ -179,5 +183,91 @@ func TestASumOfGaugesStaysLevelWhenARuleRemovesAnotherLabel(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestASumOfGaugesStaysLevelWhenItsRuleIsRemoved(t *testing.T) {
+	const pods, warmUp = 5, 30
+
+	for phase := range 10 {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			a := f.startAlone()
+			for i := range warmUp + 40 {
+				if i == warmUp+phase {
+					a.Update(f.settings())
+				}
+
+				f.add(a, fmt.Sprint("g/", i%pods), 10)
+				f.wait(time.Second)
+				if sum := f.query("sum(g)", time.Now()); i >= warmUp && sum != 10*pods {
+					t.Errorf("in phase %d, the sum is %v in step %d", phase, sum, i)
+				}
+			}
+
+			if raw := f.query(`count(g{pod=~"."})`, time.Now()); raw != pods {
+				t.Errorf("in phase %d, %v raw series have returned", phase, raw)
+			}
+		})
+	}
+}
+
+func TestARestartThatChangesTheRulesCountsNoGaugeTwice(t *testing.T) {
+	const pods, warmUp = 5, 30
+
+	f := func(name string, wantGap time.Duration, before, after func(*fleet) []aggregation.Rule) {
+		t.Helper()
+		runFleet(t, func(t *testing.T, f *fleet) {
+			first, second := before(f), after(f)
+			f.rules = first
+			a := f.startAlone()
+
+			var gap time.Duration
+			for i := range warmUp + 60 {
+				if i == warmUp {
+					a.stop()
+					f.rules = second
+					a = f.start("a")
+					f.wait(time.Millisecond)
+				}
+
+				f.add(a, fmt.Sprint("g/", i%pods), 10)
+				f.wait(time.Second)
+				switch sum := f.query("sum(g)", time.Now()); {
+				case i < warmUp, sum == 10*pods:
+				case sum == 0:
+					gap += time.Second
+				default:
+					t.Errorf("%s: the sum is %v in step %d", name, sum, i)
+				}
+			}
+
+			if gap != wantGap {
+				t.Errorf("%s: the gauge is absent for %s", name, gap)
+			}
+		})
+	}
+
+	none := func(*fleet) []aggregation.Rule { return nil }
+	usual := func(f *fleet) []aggregation.Rule { return f.rules }
+	wider := func(f *fleet) []aggregation.Rule {
+		rule := f.rules[0]
+		rule.Without = []string{"pod", "job"}
+		return []aggregation.Rule{rule}
+	}
+	f("added", 0, none, usual)
+	f("removed", 0, usual, none)
+	f("changed", testInterval, usual, wider) // the shard of the new output has no run yet
+}
+
+func TestFirstVersionOfTheStoredRulesIsRead(t *testing.T) {
+	s := newStorage(&Config{FS: vfs.NewMem(), Dir: "data"})
+	const content = `[{"Match":[{"Type":2,"Name":"__name__","Value":"g.*"}],"Without":["pod"],"Function":"sum","Preview":false}]`
+	if err := atomicfile.Write(s.disk, "data/rules.v1", []byte(content)); err != nil {
+		t.Fatal(err)
+	}
+
+	rules, _ := s.takeRules()
+	if len(rules) != 1 || rules[0].Function != aggregation.Sum || !rules[0].Match[0].Matches("gauge") || rules[0].Without[0] != "pod" {
+		t.Errorf("got %v", rules)
 	}
 }

@@ -164,7 +164,7 @@ func (l leftover) isDerived(file os.FileInfo) bool {
 	case l.kind.IsCache:
 		return true
 	case l.kind.Traits.Has(component.StoresState):
-		return name == "state"
+		return name == "state" || name == "rules.v1"
 	case l.kind.isLoop:
 		isItemLink := file.Mode().Type() == os.ModeSymlink && strings.HasPrefix(name, itemPrefix)
 		return isItemLink || name == "items.v1"
