@@ -21,6 +21,7 @@ type Outlet struct {
 	Live *live.Feed // shows the data for live debugging; may be nil
 	Flow *live.Flow // counts the items; may be nil
 	Role Role       // of the component
+	Node string     // the NodeAttribute of all sums and histograms; "": none
 
 	to atomic.Pointer[Targets]
 }
@@ -50,6 +51,8 @@ func (o *Outlet) AsInput() (in Input) {
 
 // Metrics sends metrics to all targets.
 func (o *Outlet) Metrics(ctx context.Context, d pmetric.Metrics) error {
+	labelTotals(d, o.Node, func(pmetric.AggregationTemporality) bool { return true })
+
 	out := o.observeOutput(ctx, d)
 	err := fanOut(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Gate).Metrics)
 	return o.countOutput(out, err)

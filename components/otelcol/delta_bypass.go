@@ -21,6 +21,7 @@ import (
 type deltaBypass struct {
 	outlet     *otel.Outlet
 	newFactory func() component.Factory
+	node       string                             // see otel.LabelDeltas
 	delegates  atomic.Pointer[[]otel.Accumulator] // of the last request
 }
 
@@ -69,6 +70,8 @@ func (p *bypassedProcessor) ConsumeMetrics(ctx context.Context, d pmetric.Metric
 	if !otlp.HasDeltas(d) {
 		return p.Metrics.ConsumeMetrics(ctx, d)
 	}
+
+	otel.LabelDeltas(d, p.bypass.node)
 
 	var delegates []otel.Accumulator
 	if p.isDefault {

@@ -76,9 +76,9 @@ func TestWorkersShareOneTotalBehindDeltaToCumulative(t *testing.T) {
 			}
 		})
 	}
-	f(`output { metrics = [EXPORTER] }`, 10, 20, 30, 40)
-	f(`max_stale = "5m"; output { metrics = [otelcol.processor.batch.x.input] }`, 10, 20, 30, 40)
-	// The processor itself accumulates in all other configurations.
+	f(`output { metrics = [EXPORTER] }`, 0, 10, 20, 30, 40)
+	f(`max_stale = "5m"; output { metrics = [otelcol.processor.batch.x.input] }`, 0, 10, 20, 30, 40)
+	// The processor itself accumulates in all other configurations, and each worker has its own series.
 	f(`max_streams = 1; output { metrics = [EXPORTER] }`, 10, 20)
 	f(`output { metrics = [otelcol.processor.attributes.x.input] }`, 10, 10, 20, 20)
 	f(`output { metrics = [EXPORTER, otelcol.exporter.debug.x.input] }`, 10, 10, 20, 20)
@@ -92,8 +92,8 @@ func TestDelegatedTotalIsNotRepeatedAfterBypassEnds(t *testing.T) {
 		reload(`max_stale = "1h"; output { metrics = [EXPORTER] }`)
 		sendWorkerDelta(t, input, 1, 3)
 		time.Sleep(3 * time.Minute)
-		if values := listValues(got, "orders"); !slices.Equal(values, []float64{10, 20, 10}) {
-			t.Errorf("got %v; want 10, 20, 10", values)
+		if values := listValues(got, "orders"); !slices.Equal(values, []float64{0, 10, 20, 10}) {
+			t.Errorf("got %v; want 0, 10, 20, 10", values)
 		}
 	})
 }

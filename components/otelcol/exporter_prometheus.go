@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
+	"os"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
-	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/metrics/receive"
@@ -69,6 +67,7 @@ func (a *prometheusArguments) Validate() error {
 
 // buildSettings returns the translator's settings.
 func (a *prometheusArguments) buildSettings() otlp.Settings {
+	host, _ := os.Hostname() // without it, every host.name counts as that of a sender
 	return otlp.Settings{
 		TargetInfo:       a.TargetInfo,
 		ScopeInfo:        a.ScopeInfo,
@@ -80,6 +79,7 @@ func (a *prometheusArguments) buildSettings() otlp.Settings {
 		Namespace:        a.Namespace,
 		KeepTenant:       a.KeepTenant,
 		CollectorLabels:  a.LikeCollector,
+		Host:             host,
 	}
 }
 
@@ -89,8 +89,7 @@ type prometheusExporter struct {
 	gate     *otel.Gate
 	receiver *receive.Receiver
 	cache    *otlp.Cache
-	sums     otlp.Sums      // of metrics with delta temporality
-	warning  rate.Sometimes // limits the log messages about deltas in a cluster
+	sums     otlp.Sums // of metrics with delta temporality
 
 	// ordering is a semaphore that is held from the computation of totals until they are appended.
 	ordering chan struct{}
@@ -110,7 +109,6 @@ func newPrometheusExporter(env kinds.Env, a prometheusArguments) (kinds.Instance
 	p := &prometheusExporter{
 		env:              env,
 		gate:             otel.NewGate(env.ID),
-		warning:          rate.Sometimes{Interval: time.Hour},
 		ordering:         make(chan struct{}, 1),
 		collisionWarning: rate.Sometimes{Interval: time.Hour},
 		settings:         a.buildSettings(),
@@ -118,7 +116,9 @@ func newPrometheusExporter(env kinds.Env, a prometheusArguments) (kinds.Instance
 	}
 
 	p.sums.Memory = env.Memory
-	p.sums.Started = time.Now()
+	if !env.IsTrial { // a trial has no predecessor, and shows the times of its input
+		p.sums.Started = time.Now()
+	}
 	p.sums.SetSettings(p.settings)
 	p.cache = otlp.NewCache(int(min(maxCacheBytes, env.Memory.Limit()/16)), &p.collisions)
 
@@ -160,30 +160,10 @@ func (p *prometheusExporter) Run(ctx context.Context) error {
 	return nil
 }
 
-// clusterWarning describes the risk of deltas in a cluster, and the remedy.
-const clusterWarning = "this node accumulates metrics with delta temporality in a cluster: " +
-	"a counter is wrong if its deltas reach several nodes. " +
-	`Route them through otelcol.exporter.loadbalancing with routing_key = "service", ` +
-	"or configure the senders for cumulative temporality"
-
-// hasTotalsInCluster reports whether another node could write the series of this node's totals.
-func (p *prometheusExporter) hasTotalsInCluster() bool {
-	isOther := func(m owner.Member) bool { return m.Name != p.env.Self }
-	return p.env.View != nil && p.sums.Len() > 0 && slices.ContainsFunc(p.env.View.Load().Members(), isOther)
-}
-
-func (p *prometheusExporter) warnAboutCluster() {
-	if p.hasTotalsInCluster() {
-		p.warning.Do(func() { p.env.Log.Warn(clusterWarning) })
-	}
-}
-
 // collisionWarning describes cumulative streams that share an output series, and the remedies.
 const collisionWarning = "several cumulative streams write the same series, so its values are wrong. " +
 	"After otelcol.connector.spanmetrics, " +
 	"set its resource_metrics_key_attributes to the attributes that identify a service. " +
-	"Remove otelcol.processor.deltatocumulative if it precedes this component, " +
-	"which adds the deltas of all processes itself. " +
 	"Otherwise give each process its own service.instance.id, " +
 	"or set resource_to_telemetry_conversion or include_scope_labels"
 
@@ -193,19 +173,10 @@ func (p *prometheusExporter) warnAboutCollisions(d pmetric.Metrics) {
 	}
 }
 
-// Health shows the warnings about collisions and about deltas in a cluster. The state stays
-// healthy, because other series are correct and a node cannot verify the routing of deltas.
+// Health shows the warning about collisions. The state stays healthy, because other series are correct.
 func (p *prometheusExporter) Health() kinds.Health {
-	var warnings []string
 	if metric := p.collisions.FindRecent(time.Now()); metric != "" {
-		warnings = append(warnings, fmt.Sprintf("metric %q: %s", metric, collisionWarning))
-	}
-	if p.hasTotalsInCluster() {
-		warnings = append(warnings, clusterWarning)
-	}
-
-	if len(warnings) > 0 {
-		return kinds.Health{State: kinds.Healthy, Message: strings.Join(warnings, "; ")}
+		return kinds.Health{State: kinds.Healthy, Message: fmt.Sprintf("metric %q: %s", metric, collisionWarning)}
 	}
 	return kinds.Health{State: kinds.Healthy, Message: "started"}
 }
@@ -224,7 +195,6 @@ func (p *prometheusExporter) runMaintenance(ctx context.Context) {
 		case <-expiry.C:
 			p.cache.Expire()
 		case <-tick.C:
-			p.warnAboutCluster()
 			p.repeatTotals(ctx)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 
 // consumeMetrics returns once the samples of d are committed.
 func (p *prometheusExporter) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
+	otlp.SeparateStreams(d, p.loadSettings())
+
 	estimate := func() int { return memorylimit.EstimateSamples(d, p.loadSettings().ResourceLabels) }
 	return memorylimit.Expand(p.env.Memory, estimate, func() error {
 		p.warnAboutCollisions(d)
@@ -21,7 +23,7 @@ func (p *prometheusExporter) consumeMetrics(ctx context.Context, d pmetric.Metri
 			return p.writeMetrics(ctx, d)
 		}
 
-		defer p.warnAboutCluster()
+		otel.LabelDeltas(d, findNodeLabel(p.env))
 		return p.writeTotals(ctx, func() pmetric.Metrics {
 			if err := p.sums.Accumulate(d, time.Now()); err != nil {
 				p.reportDropped(err)

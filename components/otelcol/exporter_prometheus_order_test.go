@@ -107,7 +107,9 @@ func TestCollidingCumulativeStreamsCauseWarning(t *testing.T) {
 		var log strings.Builder
 		p := runPrometheusExporter(t, kinds.Env{Log: slog.New(slog.NewTextHandler(&log, nil))}, sinktest.NewRecorder())
 		for i, want := range []int{0, 0, 0, 1, 1, 1} {
-			if err := p.gate.Metrics(t.Context(), newWorkerRequest(i%2, 1+i, pmetric.AggregationTemporalityCumulative)); err != nil {
+			d := newWorkerRequest(1, 1+i, pmetric.AggregationTemporalityCumulative)
+			d.ResourceMetrics().At(0).Resource().Attributes().PutInt("worker", int64(i%2))
+			if err := p.gate.Metrics(t.Context(), d); err != nil {
 				t.Fatal(err)
 			}
 			const remedy = "service.instance.id"

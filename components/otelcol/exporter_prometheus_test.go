@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,8 +12,6 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/args"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -84,29 +81,5 @@ func TestDeltaRetriedAfterErrorCountsOnce(t *testing.T) {
 		f(2, nil, 20)
 		f(3, nil, 30)
 		f(2, nil, 30)
-	})
-}
-
-func TestDeltasInClusterCauseWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log strings.Builder
-		alone, cluster := owner.Alone("a"), owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})
-		view := cell.New(cluster)
-		p := runPrometheusExporter(t, kinds.Env{Self: "a", View: view, Log: slog.New(slog.NewTextHandler(&log, nil))}, sinktest.NewRecorder())
-		f := func(v owner.View, d pmetric.Metrics, want int) {
-			t.Helper()
-			view.Set(v)
-			if err := p.gate.Metrics(t.Context(), d); err != nil {
-				t.Fatal(err)
-			}
-			const remedy = "otelcol.exporter.loadbalancing"
-			if health := p.Health().Message; strings.Count(log.String(), remedy) != want || strings.Count(health, remedy) != want {
-				t.Errorf("got log %q and health %q; want %d warnings in each", log.String(), health, want)
-			}
-		}
-		f(cluster, pmetric.NewMetrics(), 0)
-		f(alone, newDeltaRequest(1), 0)
-		f(cluster, newDeltaRequest(2), 1)
-		f(cluster, newDeltaRequest(3), 1)
 	})
 }

@@ -79,6 +79,9 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 
 	i := &instance{kind: k, outlet: &otel.Outlet{Live: env.Live, Flow: env.Flow, Role: k.findRole()}, last: p}
 	i.outlet.Set(to)
+	if k.makesTotals {
+		i.outlet.Node = findNodeLabel(env)
+	}
 
 	factory := k.factory
 	if k.reader != nil {
@@ -86,15 +89,18 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 		factory = k.bindReader(i.positions)
 	}
 	if k.delegatesDeltas {
-		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
+		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory, node: findNodeLabel(env)}).wrapFactory
 	}
 
+	isClusteredGraph := k.pairsSpans && env.Ask != nil
 	var s *tailSampler
 	var tenantFactory func(otel.Origin) component.Factory
 	switch {
 	case k.isTailSampler:
 		s = newTailSampler(env, i)
 		tenantFactory = s.newFactory
+	case isClusteredGraph:
+		tenantFactory = clusteredGraph{i, env}.newFactory
 	case k.holdsData:
 		tenantFactory = func(otel.Origin) component.Factory { return factory() }
 	}
@@ -127,10 +133,22 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 		return s, nil
 	case k.isSingleton:
 		return newSingleton(env, i, args), nil
+	case isClusteredGraph:
+		exportInput(env, i.runner.Gate(), k.findRole())
+		return clusteredGraph{i, env}, nil
 	case !k.isInNamespace("receiver"):
 		exportInput(env, i.runner.Gate(), k.findRole())
 	}
 	return i, nil
+}
+
+// findNodeLabel returns the otel.NodeAttribute of this node's totals, or "" without a cluster. It does
+// not depend on the present members, so that a total stays in its series when they change.
+func findNodeLabel(env kinds.Env) string {
+	if env.Ask == nil {
+		return ""
+	}
+	return env.Self
 }
 
 // findRole returns the accounting role, which classifies the items that the component does not

@@ -67,6 +67,8 @@ type kind struct {
 	// reader replaces factory for a receiver that can read again.
 	reader func(*receivers.Positions) receiver.Factory
 
+	makesTotals     bool // counts its input, so each node of a cluster has its own series
+	pairsSpans      bool // is a clusteredGraph in a cluster
 	delegatesDeltas bool // has a deltaBypass
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
@@ -82,16 +84,6 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.auth.headers", factory: adaptFactory(headerssetterextension.NewFactory)},
 		{name: "otelcol.auth.oauth2", factory: adaptFactory(newOAuth2Factory)},
 		{name: "otelcol.auth.sigv4", factory: adaptFactory(newSigV4Factory)},
-		{name: "otelcol.connector.count", factory: adaptFactory(countconnector.NewFactory), adjust: rewriteOTTL},
-		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory), holdsData: true},
-		{
-			name:      "otelcol.connector.servicegraph",
-			factory:   adaptFactory(memorylimit.ServiceGraph),
-			adjust:    keepServiceGraphDefaults,
-			holdsData: true,
-		},
-		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
-		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory), holdsData: true},
 		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
 		{name: "otelcol.exporter.file", factory: exporters.File},
 		{
@@ -150,7 +142,34 @@ func listCollectorKinds() []*kind {
 			traits:   kinds.HasStatements,
 		},
 		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory), traits: kinds.StoresPositions},
-	}, listReceiverKinds()...)
+	}, slices.Concat(listConnectorKinds(), listReceiverKinds())...)
+}
+
+func listConnectorKinds() []*kind {
+	return []*kind{
+		{
+			name:        "otelcol.connector.count",
+			factory:     adaptFactory(countconnector.NewFactory),
+			adjust:      rewriteOTTL,
+			makesTotals: true,
+		},
+		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory), holdsData: true},
+		{
+			name:        "otelcol.connector.servicegraph",
+			factory:     adaptFactory(memorylimit.ServiceGraph),
+			adjust:      keepServiceGraphDefaults,
+			holdsData:   true,
+			makesTotals: true,
+			pairsSpans:  true,
+		},
+		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
+		{
+			name:        "otelcol.connector.spanmetrics",
+			factory:     adaptFactory(spanmetrics.NewFactory),
+			holdsData:   true,
+			makesTotals: true,
+		},
+	}
 }
 
 func listReceiverKinds() []*kind {

@@ -20,7 +20,7 @@ import (
 // encoded resource, scope, metric and attributes. Known points are converted without being decoded.
 // A Cache is safe for concurrent use.
 //
-// Invariant: a Conversion returns the same samples as Convert, in the same order.
+// Invariant: a Conversion returns the same samples as SeparateStreams and Convert, in the same order.
 type Cache struct {
 	collisions *Collisions
 
@@ -148,6 +148,7 @@ func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ *cach
 	probe := d.ResourceMetrics().At(0).ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	probe.SetName("probe") // the translator skips a resource without points
 	probe.SetEmptyGauge().DataPoints().AppendEmpty()
+	SeparateStreams(d, s)
 
 	samples, err := listSamples(context.Background(), d, s)
 	if err != nil {

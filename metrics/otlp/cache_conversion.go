@@ -30,6 +30,7 @@ type Conversion struct {
 	gaps     []gap          // one for each metric of Rest
 	keys     []pointKey     // one for each point of Rest
 	times    timeRange      // of the current resource
+	names    map[uint64]int // how many metrics of the current resource have each name; empty with one scope
 	infos    map[infoSample]bool
 	request  receive.Request
 }
@@ -49,7 +50,9 @@ type pointKey struct {
 	samples int
 }
 
-var conversions = sync.Pool{New: func() any { return &Conversion{infos: map[infoSample]bool{}} }}
+var conversions = sync.Pool{New: func() any {
+	return &Conversion{names: map[uint64]int{}, infos: map[infoSample]bool{}}
+}}
 
 // Begin converts the known points of a request, which must be valid protobuf with valid UTF-8. The
 // result is nil if the whole request needs Convert, for example because it has deltas.
@@ -72,6 +75,8 @@ func (c *Cache) Begin(body []byte, s Settings, now time.Time) *Conversion {
 		v.Release()
 		return nil
 	}
+
+	SeparateStreams(v.Rest, s)
 	return v
 }
 
@@ -99,12 +104,50 @@ func filterChildren(message []byte, number protowire.Number, read func([]byte) (
 func (c *Conversion) readResource(b []byte) (rest []byte, ok bool) {
 	key := mixParent(maphash.Comparable(keySeed, c.settings), b)
 	c.times = timeRange{earliest: math.MaxUint64}
+	c.countNames(b)
 
 	rest, ok = filterChildren(b, 2, func(scope []byte) ([]byte, bool) { return c.readScope(key, scope) })
 	if rest != nil {
 		rest = replaceChildren(b, rest)
 	}
 	return rest, ok && c.addTargetInfo(key, b)
+}
+
+// countNames sets c.names for an encoded resource.
+func (c *Conversion) countNames(resource []byte) {
+	clear(c.names)
+
+	scopes := 0
+	for tag := range protofield.All(resource) {
+		if tag == childTag {
+			scopes++
+		}
+	}
+	if scopes < 2 {
+		return
+	}
+
+	for tag, scope := range protofield.All(resource) {
+		if tag != childTag {
+			continue
+		}
+		for tag, metric := range protofield.All(scope) {
+			if tag == childTag {
+				c.names[hashName(metric)]++
+			}
+		}
+	}
+}
+
+// hashName returns a hash of the name of an encoded metric.
+func hashName(metric []byte) uint64 {
+	var name []byte
+	for tag, content := range protofield.All(metric) {
+		if tag == 1<<3|protofield.Bytes {
+			name = content
+		}
+	}
+	return maphash.Bytes(keySeed, name)
 }
 
 // readScope is like readResource.
@@ -234,6 +277,7 @@ func (c *Conversion) Release() {
 		points:  c.points[:0],
 		gaps:    c.gaps[:0],
 		keys:    c.keys[:0],
+		names:   c.names,
 		infos:   c.infos,
 		request: c.request,
 	}

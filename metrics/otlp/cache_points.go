@@ -87,6 +87,13 @@ func (c *Conversion) readMetric(key uint64, b []byte) (rest []byte, ok bool) {
 		return nil, false // the translator reports an empty metric
 	}
 
+	// The labels of a point depend on the other scopes that have its metric.
+	if len(c.names) > 0 && c.names[hashName(b)] > 1 {
+		for i := range c.points {
+			c.points[i].isComplex = true
+		}
+	}
+
 	if c.tryConvertPoints() {
 		return nil, true
 	}

@@ -84,6 +84,7 @@ func compareConversions(t *testing.T, c *Cache, body []byte, s Settings) int {
 	}
 	removeKnownSeries(got)
 	d, _ := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(body)
+	SeparateStreams(d, s)
 	want, err := Convert(t.Context(), d, s)
 	if err == nil && reflect.DeepEqual(want, got) {
 		return r.Items - v.Rest.DataPointCount()
@@ -186,7 +187,7 @@ func checkCachedCollision(t *testing.T, minutesAlone int) {
 	c, now := NewCache(1<<20, &collisions), time.Unix(1e9, 0)
 	for i := range 30 {
 		d := newDeltaCounter(1, 1)
-		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("process.pid", int64(max(0, i-minutesAlone)%2))
+		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("worker", int64(max(0, i-minutesAlone)%2))
 		for m := range allMetrics(d) {
 			if m.Type() == pmetric.MetricTypeSum {
 				m.Sum().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)

@@ -13,6 +13,7 @@ import (
 // Collisions detects cumulative streams that alternate in one output series, because their
 // sources differ only in attributes that are not labels. A source is a resource with a scope.
 // A source that replaces another one, as after a restart, is not a collision.
+// SeparateStreams prevents the usual ones.
 //
 // A metric with one source per job and instance costs one map lookup. Only the data points of
 // other metrics are examined. Collisions is safe for concurrent use, and its zero value is empty.
@@ -174,9 +175,13 @@ func isCumulative(m pmetric.Metric) bool {
 	return m.Type() != pmetric.MetricTypeGauge && m.Type() != pmetric.MetricTypeEmpty && !isDelta(m)
 }
 
-// visitPoints calls visit with the attributes of each point of a cumulative metric.
+// visitPoints calls visit with the attributes of each point of a metric.
 func visitPoints(m pmetric.Metric, visit func(pcommon.Map)) {
 	switch m.Type() {
+	case pmetric.MetricTypeGauge:
+		for _, p := range m.Gauge().DataPoints().All() {
+			visit(p.Attributes())
+		}
 	case pmetric.MetricTypeSum:
 		for _, p := range m.Sum().DataPoints().All() {
 			visit(p.Attributes())
@@ -199,11 +204,7 @@ func visitPoints(m pmetric.Metric, visit func(pcommon.Map)) {
 // hashTarget returns a hash of the resource attributes that become job and instance.
 func hashTarget(resource pcommon.Map) (hash uint64) {
 	for _, name := range [...]string{"service.namespace", serviceName, instanceID} {
-		text := ""
-		if v, ok := resource.Get(name); ok {
-			text = v.AsString()
-		}
-		hash = mixHash(hash, text)
+		hash = mixHash(hash, readText(resource, name))
 	}
 	return hash
 }

@@ -42,6 +42,7 @@ type Settings struct {
 	KeepTenant bool
 
 	Namespace string // prefix of all metric names, including target_info
+	Host      string // the name of this machine: see findInstance
 }
 
 // Convert returns the samples of metrics. The error describes items that cannot be converted,

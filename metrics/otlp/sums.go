@@ -60,6 +60,9 @@ const (
 	totalBytes  = 1536 // without its attributes
 )
 
+// countScope is the scope of otelcol.connector.count, whose deltas have the times of the counted items.
+const countScope = "github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector"
+
 var errTooManyTotals = fmt.Errorf("there are more than %d series with delta temporality", maxTotals)
 
 // SetSettings sets the settings with which the results are passed to Convert. It removes the
@@ -128,7 +131,14 @@ func (s *Sums) Accumulate(d pmetric.Metrics, now time.Time) error {
 		output:      map[*runningTotal]dataPoint{},
 	}
 
+	seen := map[uint64]bool{}
 	for _, r := range d.ResourceMetrics().All() {
+		if d.ResourceMetrics().Len() > 1 {
+			hash := hashContent(r)
+			a.isCopy = seen[hash]
+			seen[hash] = true
+		}
+
 		for _, scope := range r.ScopeMetrics().All() {
 			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool {
 				return isDelta(m) && !a.addMetric(scopedMetric{r, scope, m})
@@ -175,6 +185,10 @@ type accumulation struct {
 	occurrences map[uint64]uint64           // of equal deltas in the request
 	output      map[*runningTotal]dataPoint // the last point of the request that carries each total
 	err         error
+
+	// isCopy says that the current resource equals an earlier one of the request, with all its points.
+	// A queue has then joined a retry with its original.
+	isCopy bool
 }
 
 // addMetric replaces the deltas of one metric with totals, and reports whether any point is left.
@@ -226,17 +240,23 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 		return false
 	}
 
+	// Equal counts of two requests with coarse timestamps are no retry, and neither are points without a time.
+	hasIdentity := p.Timestamp() != 0 && keys.scope.Scope().Name() != countScope
+	if a.isCopy && hasIdentity {
+		return false
+	}
+
 	source, size := keys.hashSource(p.Attributes())
 	id := fingerprintDelta(source, p)
 	// Equal points in one request are distinct deltas: a processor may have removed an attribute.
 	a.occurrences[id]++
 	id += a.occurrences[id]
 
-	hasTime := p.Timestamp() != 0
 	limitTimes(p, pcommon.NewTimestampFromTime(a.now))
 
 	t := a.series[key]
 	if t == nil {
+		a.postponeLocked(p)
 		t = a.createTotalLocked(key, keys.scopedMetric, p, size)
 		if t == nil {
 			return false
@@ -251,7 +271,7 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 	}
 
 	isRepeated := a.recent.add(id, a.now, a.Memory) || id == t.lastDelta
-	if !isRepeated || !hasTime { // points without a time have no identity
+	if !isRepeated || !hasIdentity {
 		addDelta(t.point(), p, a.Memory)
 	}
 	t.recordDelta(id, a.now)

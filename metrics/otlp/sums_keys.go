@@ -158,6 +158,17 @@ func fingerprintDelta(source uint64, p dataPoint) uint64 {
 	return xxhash.Sum64(text)
 }
 
+// hashContent returns a hash of a resource with all its metrics.
+func hashContent(r pmetric.ResourceMetrics) uint64 {
+	request := pmetric.NewMetrics() // only a whole request can be encoded
+	borrowed := request.ResourceMetrics().AppendEmpty()
+	r.MoveTo(borrowed)
+	defer borrowed.MoveTo(r)
+
+	text, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(request) // it never fails
+	return xxhash.Sum64(text)
+}
+
 func sortNames(m pcommon.Map) []string {
 	names := make([]string, 0, m.Len())
 	for name := range m.All() {

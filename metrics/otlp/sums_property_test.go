@@ -48,7 +48,7 @@ func generateDeltas(r *rand.Rand, end time.Time, temporality pmetric.Aggregation
 		}
 	}
 	d := pmetric.NewMetrics()
-	for range 1 + r.IntN(3) {
+	for i := range 1 + r.IntN(3) {
 		resource := d.ResourceMetrics().AppendEmpty()
 		put(resource.Resource().Attributes(), serviceName, instanceID, "service.namespace", "process.pid", "a.b")
 		scope := resource.ScopeMetrics().AppendEmpty()
@@ -85,6 +85,7 @@ func generateDeltas(r *rand.Rand, end time.Time, temporality pmetric.Aggregation
 			p = h
 		}
 		put(p.Attributes(), "a.b", "a_b", "job")
+		p.SetStartTimestamp(pcommon.Timestamp(i)) // equal resources would be a retry
 		p.SetTimestamp(pcommon.NewTimestampFromTime(end))
 	}
 	return d
@@ -142,7 +143,7 @@ func TestIncreaseEqualsSumOfDistinctDeltas(t *testing.T) {
 		for i := range 60 {
 			if i%20 == 0 {
 				now = time.Unix(int64(1000+10*i), 0)
-				s, sent = &Sums{Started: now.Add(-20 * time.Second)}, nil
+				s, sent = &Sums{Started: now}, nil
 				s.SetSettings(settings)
 			}
 			now = now.Add(5 * time.Second)
@@ -160,6 +161,9 @@ func TestIncreaseEqualsSumOfDistinctDeltas(t *testing.T) {
 			}
 			for _, d := range []pmetric.Metrics{sent[i%20], sent[r.IntN(len(sent))]}[:1+r.IntN(2)] {
 				d = cloneMetrics(d)
+				if r.IntN(4) == 0 { // a queue joins a retry with its original
+					cloneMetrics(d).ResourceMetrics().MoveAndAppendTo(d.ResourceMetrics())
+				}
 				s.Add(d, now)
 				store(d)
 			}
@@ -199,6 +203,18 @@ func TestEqualDeltasInOneRequestAllCount(t *testing.T) {
 		s.Add(d, time.Unix(1, 0))
 		if points.Len() != 1 || floatValue(points.At(0)) != 3 {
 			t.Errorf("got %q; want one sample with the value 3", formatSamples(t, d))
+		}
+	}
+}
+
+func TestEqualCountsOfTwoRequestsBothCount(t *testing.T) {
+	var s Sums
+	for want := 1.0; want <= 2; want++ {
+		d := newDeltaCounter(1, 1)
+		d.ResourceMetrics().At(0).ScopeMetrics().At(0).Scope().SetName(countScope)
+		s.Add(d, time.Unix(1, 0))
+		if got := floatValue(firstSumPoints(d).At(0)); got != want {
+			t.Errorf("got the total %v; want %v", got, want)
 		}
 	}
 }

@@ -5,24 +5,26 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 )
 
-// scheduleZeroLocked schedules a zero one millisecond before the new total t. It omits the zero
-// if an earlier total of the series may have a later sample: a receiver that accepts samples out
-// of order would then count that total twice. The caller holds mu.
+// postponeLocked moves the first delta of a new total, and so its zero, behind all samples that an
+// earlier total of the series may have. The caller holds mu.
+func (s *Sums) postponeLocked(first dataPoint) {
+	if !s.Started.IsZero() {
+		latest := max(pcommon.NewTimestampFromTime(s.Started), s.removed)
+		first.SetTimestamp(max(first.Timestamp(), latest+2*millisecond))
+	}
+}
+
+// scheduleZeroLocked schedules a zero one millisecond before the new total t. The caller holds mu.
 func (s *Sums) scheduleZeroLocked(t *runningTotal) {
 	isUpDownCounter := t.metric.Type() == pmetric.MetricTypeSum && !t.metric.Sum().IsMonotonic()
 	if s.Started.IsZero() || isUpDownCounter {
 		return
 	}
 
-	first := t.point().Timestamp()
-	if first < max(pcommon.NewTimestampFromTime(s.Started), s.removed)+2*millisecond {
-		return
-	}
-
 	if s.zeros == nil {
 		s.zeros = map[*runningTotal]pcommon.Timestamp{}
 	}
-	s.zeros[t] = first - millisecond
+	s.zeros[t] = t.point().Timestamp() - millisecond
 }
 
 // StoreZeros calls store with the zeros that precede new counters and histograms. Without its

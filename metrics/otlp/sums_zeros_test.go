@@ -21,9 +21,9 @@ func TestZeroNeverPrecedesEarlierTotal(t *testing.T) {
 		s.Repeat(time.Unix(second+3000, 0))
 		s.Repeat(time.Unix(second+3600, 0)) // removes the total
 	}
-	f(newDeltaCounter(5, 99), 101) // before the start
+	f(newDeltaCounter(5, 99), 101, `{__name__="sold_total", a="b"} 100001 0`) // before the start
 	f(newDeltaCounter(5, 4000), 4000, `{__name__="sold_total", a="b"} 3999999 0`)
-	f(newDeltaCounter(5, 6999), 8000) // before the last sample of the removed total
+	f(newDeltaCounter(5, 6999), 8000, `{__name__="sold_total", a="b"} 7000001 0`) // before the last sample of the removed total
 	gauge := newDeltaCounter(5, 12000)
 	gauge.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Sum().SetIsMonotonic(false)
 	f(gauge, 12000)
