@@ -146,9 +146,10 @@ var undocumentedDefaults = map[string]string{
 	"prometheus.scrape argument . scrape_fallback_protocol":       "PrometheusText0.0.4", // spelled as a Go constant
 
 	// Without the argument, lines keep their recent timestamps.
-	"loki.source.api argument . use_incoming_timestamp":         "<nil>",
-	"loki.source.awsfirehose argument . use_incoming_timestamp": "<nil>",
-	"loki.source.heroku argument . use_incoming_timestamp":      "<nil>",
+	"loki.source.api argument . use_incoming_timestamp":                  "<nil>",
+	"loki.source.awsfirehose argument . use_incoming_timestamp":          "<nil>",
+	"loki.source.heroku argument . use_incoming_timestamp":               "<nil>",
+	"prometheus.remote_write argument endpoint . send_native_histograms": "true", // false would lose data
 }
 
 // An empty block has the documented defaults.

@@ -72,14 +72,15 @@ type remoteWriteEndpoint struct {
 // SetToDefault sets the documented defaults.
 func (e *remoteWriteEndpoint) SetToDefault() {
 	*e = remoteWriteEndpoint{
-		Timeout:      30 * time.Second,
-		Exemplars:    true,
-		Message:      remotewrite.Message1,
-		Window:       time.Hour,
-		MaxTenants:   5000,
-		TenantHeader: "X-Scope-OrgID",
-		ClusterLabel: "cluster",
-		ReplicaLabel: "__replica__",
+		Timeout:          30 * time.Second,
+		Exemplars:        true,
+		NativeHistograms: true,
+		Message:          remotewrite.Message1,
+		Window:           time.Hour,
+		MaxTenants:       5000,
+		TenantHeader:     "X-Scope-OrgID",
+		ClusterLabel:     "cluster",
+		ReplicaLabel:     "__replica__",
 	}
 	e.HTTP.SetToDefault()
 	e.HTTP.EnableHTTP2 = false

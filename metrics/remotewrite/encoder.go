@@ -174,7 +174,7 @@ const (
 // omitWarnings holds the log message, with a remedy, for each reason.
 var omitWarnings = map[omitReason]string{
 	histogramsOff: "native histograms and their exemplars are not sent to this endpoint; " +
-		"to send them, set send_native_histograms = true in its block",
+		"to send them, remove send_native_histograms = false from its block",
 	customBucketsIn1: "native histograms with custom buckets and their exemplars are not sent to this endpoint, " +
 		"because remote write 1.0 cannot carry them; " +
 		"if the receiver understands 2.0, set protobuf_message = \"" + Message2 + "\" in its block",

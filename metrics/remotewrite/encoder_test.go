@@ -85,8 +85,8 @@ func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 			}
 		})
 	}
-	f(Message1, false, []int{classic, both}, map[string]float64{"send_native_histograms": 4}, "send_native_histograms = true")
-	f(Message2, false, []int{classic, both}, map[string]float64{"send_native_histograms": 4, "without_sample": 0}, "send_native_histograms = true")
+	f(Message1, false, []int{classic, both}, map[string]float64{"send_native_histograms": 4}, "remove send_native_histograms = false")
+	f(Message2, false, []int{classic, both}, map[string]float64{"send_native_histograms": 4, "without_sample": 0}, "remove send_native_histograms = false")
 	f(Message1, true, []int{classic, exponential, both}, map[string]float64{"nhcb_in_rw1_not_supported": 2}, "io.prometheus.write.v2.Request")
 	f(Message2, true, []int{classic, exponential, custom, both}, map[string]float64{"without_sample": 0}, "")
 }

@@ -75,7 +75,15 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 		}
 	}
 
+	lacksHistograms := false
+	if mayRejectAllHistograms(resp, r.Record) {
+		resp, lacksHistograms = e.postWithoutHistograms(ctx, r, resp, try)
+	}
+
 	outcome, blame := classifyResponse(resp, r.Kind, e.config.Load().Queue)
+	if lacksHistograms {
+		outcome, blame = deliver.Stored, deliver.OfValue
+	}
 	a := resp.Answer(outcome, blame)
 	if r.Kind == wire.KindMetadata1 {
 		a.Tries = 3 // metadata is resent periodically
@@ -95,6 +103,9 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	var rejected wire.Counts
 	if outcome == deliver.Stored {
 		rejected = countRejected(r.Counts, resp)
+		if lacksHistograms {
+			rejected = wire.Counts{Histograms: r.Histograms}
+		}
 		e.recordRejected(rejected, a)
 	}
 

@@ -151,7 +151,7 @@ func TestPromtailFieldsKeepTheirMeaning(t *testing.T) {
 
 func TestPrometheusFieldsKeepTheirMeaning(t *testing.T) {
 	f := func(job string, parts ...string) { t.Helper(); checkParts(t, prometheusHead+job, parts...) }
-	f("", "!retry_on_http_429") // the default of divvy loses no samples
+	f("", "!retry_on_http_429", "!send_native_histograms") // the defaults of divvy lose no samples
 	f("static_configs: [{targets: [x], labels: {a: null, __address__: y}}]", `{"__address__" = "x", "a" = ""}`)
 	f("params: {a: }", `{"a" = []}`)
 	f("metrics_path:", "metrics_path has no value")

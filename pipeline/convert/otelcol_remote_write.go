@@ -28,7 +28,7 @@ func (c *otelcolConverter) writeRemoteWrite(in *instance) {
 	c.writeAttribute(c.kinds[kind], "external_labels", c.normalizeLabelNames(getSet(n, "external_labels")))
 
 	endpoint := fieldsOf(c.kinds[kind])["endpoint"].t
-	c.out.WriteString(c.markOrigin(in.id) + "endpoint {\nsend_native_histograms = true\n")
+	c.out.WriteString(c.markOrigin(in.id) + "endpoint {\n")
 	c.writeAttribute(endpoint, "protobuf_message", getSet(n, "protobuf_message"))
 	c.writeClient(c.readRemoteWriteClient(in), endpoint)
 

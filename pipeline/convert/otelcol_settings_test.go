@@ -76,7 +76,7 @@ func TestRemoteWriteKeepsTheCollectorsSeries(t *testing.T) {
 		t.Helper()
 		checkCollector(t, newExporterSource("prometheus_remote_write", "endpoint: 'http://a', "+settings, ""), parts...)
 	}
-	f("", "include_scope_labels = true", `regex = "otel_scope_schema_url"`, "send_native_histograms = true",
+	f("", "include_scope_labels = true", `regex = "otel_scope_schema_url"`, "!send_native_histograms",
 		`remote_timeout = "5s"`, "proxy_from_environment = true", "!honor_metadata")
 	f("disable_scope_info: true", "include_scope_labels = false", `regex = "otel_scope_.+"`)
 	f("disable_scope_info: '${env:OFF}'", `include_scope_labels = !encoding.from_yaml(sys.env("OFF"))`)

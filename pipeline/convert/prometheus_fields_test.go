@@ -280,8 +280,9 @@ func (s section) checkSettings(t *testing.T, path string, settings map[string]an
 	}
 	for name, value := range want {
 		have := cmp.Or(got[joinPath(s.prefix, name)], got[joinPath(s.prefix, argumentNames.Replace(name))])
-		if name == "queue_config.retry_on_http_429" && !strings.Contains(shown, "retry_on_http_429") {
-			value = "true" // the one default that differs on purpose: see docs/migrate.md
+		preventsLoss := name == "queue_config.retry_on_http_429" || name == "send_native_histograms"
+		if preventsLoss && !strings.Contains(shown, strings.TrimPrefix(name, "queue_config.")) {
+			value = "true" // these defaults differ on purpose: see docs/differences.md
 		}
 		if have == awsregion.Unknown {
 			have = "" // both look it up when discovery runs
