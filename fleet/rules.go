@@ -57,6 +57,7 @@ var rules = map[condition.Code]rule{
 	condition.InputInvalid:    {SeverityNote, AboutComponent, runbookInputInvalid, nil},
 	condition.InputLost:       {SeverityLost, AboutComponent, runbookInputLost, nil},
 	condition.ReadingBehind:   {SeverityDelayed, AboutDelivery, runbookReadLag, nil},
+	condition.ReadingPaused:   {SeverityDelayed, AboutComponent, runbookReadLag, nil},
 	condition.StorageDamaged:  {SeverityLost, AboutComponent, runbookStorageDamaged, nil},
 	condition.StorageFailing:  {SeverityWarning, AboutComponent, runbookStorageFailing, nil},
 

@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -28,6 +29,7 @@ type Gate struct {
 	// These may be nil. Pointers keep Gate comparable.
 	findAccumulators *func() []Accumulator
 	findNeeds        *func(wire.Signal) Needs
+	findDemand       *func(wire.Signal) telemetry.Demand
 }
 
 // NewGate returns a Gate that is not open yet.

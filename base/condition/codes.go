@@ -13,6 +13,7 @@ const (
 	ConfigRejected     Code = "config-rejected"
 	ConfigDrift        Code = "config-drift"
 	ReadingBehind      Code = "reading-behind"
+	ReadingPaused      Code = "reading-paused"
 	VolumeCollapsed    Code = "volume-collapsed"
 	VolumeMultiplied   Code = "volume-multiplied"
 )

@@ -6,6 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // Echo returns the component type loki.echo.
@@ -52,3 +53,6 @@ func (e countedEcho) Append(ctx context.Context, list []logs.Entry) error {
 	e.ledger.AddForwarded(accounting.Lines, len(list), err)
 	return err
 }
+
+// FindDemand implements logs.Demander. Printing lines is not worth their loss in a full queue.
+func (countedEcho) FindDemand() telemetry.Demand { return telemetry.NoDemand }

@@ -17,7 +17,9 @@ import (
 	"github.com/divvy-collector/divvy/logs/otlp"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/memorylimit"
+	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -60,6 +62,7 @@ type lokiExporter struct {
 func newLokiExporter(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
 	l := &lokiExporter{env: env, gate: otel.NewGate(env.ID)}
 	env.Flow.Ledger().MarkCreated(accounting.Lines)
+	l.gate.SetDemand(func(wire.Signal) telemetry.Demand { return logs.FindDemand(*l.next.Load()) })
 	exportInput(env, l.gate, otel.Converts)
 	return l, l.Update(a)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // An instance runs one upstream component in the pipeline.
@@ -120,6 +121,7 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 		TenantFactory: tenantFactory,
 	}, blueprint)
 	i.runner.Gate().SetNeeds(i.findNeeds)
+	i.runner.Gate().SetDemand(i.findDemand)
 	i.runner.Gate().ReportTo(env.Supervisor)
 	if k.preservesDeltas {
 		i.runner.Gate().SetAccumulators(i.outlet.FindAccumulators)
@@ -169,6 +171,20 @@ func (i *instance) findNeeds(s wire.Signal) otel.Needs {
 		return i.outlet.FindAllNeeds()
 	}
 	return i.outlet.FindNeeds(s)
+}
+
+// findDemand returns the Demand of the destinations that the input of a signal reaches. The input of an
+// exporter with a queue is that of its store.Store.
+func (i *instance) findDemand(s wire.Signal) telemetry.Demand {
+	switch k := i.kind; {
+	case k.name == "otelcol.exporter.debug", k.name == "otelcol.exporter.nop":
+		return telemetry.NoDemand
+	case k.isInNamespace("exporter"):
+		return telemetry.NeedsData
+	case k.isInNamespace("connector"):
+		return max(i.outlet.FindDemand(wire.Metrics), i.outlet.FindDemand(wire.Logs))
+	}
+	return i.outlet.FindDemand(s)
 }
 
 func (i *instance) setHealth(err error) {

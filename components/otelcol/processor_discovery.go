@@ -76,6 +76,7 @@ type hostIndex struct {
 func newDiscoveryProcessor(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
 	l := &discoveryProcessor{gate: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
 	l.gate.SetNeeds(l.outlet.FindNeeds)
+	l.gate.SetDemand(l.outlet.FindDemand)
 	exportInput(env, l.gate, otel.Filters)
 	return l, l.Update(a)
 }

@@ -55,6 +55,7 @@ func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArgument
 	}
 	p.outlet.Set(a.Output.buildTargets())
 	p.gate.SetNeeds(p.outlet.FindNeeds)
+	p.gate.SetDemand(p.outlet.FindDemand)
 	exportInput(env, p.gate, otel.Filters)
 	return p, nil
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/otlp"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -53,6 +55,9 @@ func (*lokiReceiver) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
+
+// FindDemand implements logs.Demander.
+func (l *lokiReceiver) FindDemand() telemetry.Demand { return l.outlet.FindDemand(wire.Logs) }
 
 // Append implements logs.Sink. It returns retryable errors, so that the caller keeps the lines.
 // Lines that the next component rejects permanently are dropped.

@@ -34,6 +34,13 @@ func (b *Budget) SetLimit(maxBytes int64) {
 	b.limit = cmp.Or(maxBytes, defaultMaxBytes)
 }
 
+// Limit returns the cap.
+func (b *Budget) Limit() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.limit
+}
+
 // Free returns the number of bytes that can be written before a segment is dropped.
 func (b *Budget) Free() int64 {
 	b.mu.Lock()

@@ -151,6 +151,10 @@ func (s queueSender) isHalfFull(recs []queue.Record) bool {
 // endpoint indicates an outage. If all tenants fail, probes show whether this node is the cause.
 func (s queueSender) recordResponse(a deliver.Answer, start time.Time, isOfEndpoint bool) {
 	qs := s.set
+	if s.queue.tenantHash != "" {
+		s.judgeTenant(a)
+	}
+
 	failed := s.queue.progress.recordResult(a)
 	if !failed || isOfEndpoint || !s.isShared() {
 		s.queue.progress.recordActivity(a)

@@ -27,6 +27,8 @@ type queueProgress struct {
 	accepted syncs.AtomicTime // the latest accepted request
 	trials   atomic.Int32     // requests that were quarantined since
 
+	failsAlone atomic.Bool // the queue is that of a tenant, whose failure is its own
+
 	// These fields belong to the coordinator.
 	head     time.Time
 	since    time.Time // when the head last changed or had to wait

@@ -21,11 +21,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/logsource"
 )
 
 // A Partition is assigned to this member of the group.
@@ -51,6 +53,7 @@ type Config struct {
 	// LoadOptions returns the brokers, the login and further options. It is retried after an error.
 	LoadOptions func(context.Context) ([]kgo.Opt, error)
 	Handle      Handler
+	IsPaused    func() bool // reports whether the records should stay in Kafka for now; may be nil
 	Report      func(error) // called regularly with the current problem, or nil
 	Memory      *memory.Account
 }
@@ -59,8 +62,12 @@ const (
 	commitInterval = 250 * time.Millisecond
 	pollTimeout    = time.Second     // an idle consumer commits released lines at this interval
 	stopTimeout    = 3 * time.Second // for storing the last records, and again for committing them
-	maxPollRecords = 2000
 	maxFetchBytes  = 4 << 20
+
+	// A poll is stored as a whole, so its size must fit into the room that a nearly full queue has left.
+	pollBytes        = 1 << 20
+	firstPollRecords = 16
+	maxPollRecords   = 2000
 )
 
 // A consumer is one member of a group.
@@ -70,6 +77,8 @@ type consumer struct {
 	client *cell.Cell[*kgo.Client] // nil at first: the callbacks may run before NewClient returns
 	health *healthCheck
 	topics topicIDs // shared with earlier clients
+
+	pollSize int // records of the next poll
 
 	mu         sync.Mutex
 	partitions map[partitionKey]*Partition // the partitions from which records were polled
@@ -92,6 +101,7 @@ func Consume(ctx context.Context, cfg Config) {
 			client:     cell.New[*kgo.Client](nil),
 			health:     &healthCheck{report: cfg.Report},
 			topics:     topics,
+			pollSize:   firstPollRecords,
 			partitions: map[partitionKey]*Partition{},
 			assigned:   offsetMap{},
 		}
@@ -123,6 +133,11 @@ func (c *consumer) runClient(ctx context.Context) error {
 	checking.Go(func() { c.health.watchTopics(ctx, client, c.cfg.Topics) })
 
 	for ctx.Err() == nil && err == nil {
+		// The pause precedes the poll, so that the group can rebalance meanwhile.
+		if c.cfg.IsPaused != nil {
+			_ = logsource.WaitWhilePaused(ctx, accounting.FromContext(ctx), c.cfg.IsPaused) // no record is stored after ctx
+		}
+
 		err = c.pollRecords(ctx, client)
 		c.markOffsets(client)
 		client.AllowRebalance()
@@ -161,7 +176,8 @@ func (c *consumer) buildOptions() []kgo.Opt {
 func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err error) {
 	pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	fetches := client.PollRecords(pollCtx, maxPollRecords)
+	fetches := client.PollRecords(pollCtx, c.pollSize)
+	c.adjustPollSize(fetches)
 	memberID, _ := client.GroupMetadata()
 
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
@@ -185,6 +201,18 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 		backoff.Sleep(pollCtx, pollTimeout/10)
 	}
 	return err
+}
+
+// adjustPollSize makes the next poll return about pollBytes, if its records are like the last ones.
+func (c *consumer) adjustPollSize(last kgo.Fetches) {
+	bytes := 0
+	for r := range last.RecordsAll() {
+		bytes += len(r.Value)
+	}
+
+	if n := last.NumRecords(); n > 0 {
+		c.pollSize = min(1+pollBytes/(1+bytes/n), maxPollRecords)
+	}
 }
 
 // storeRecords calls the handler until it has stored all records, or ctx is done.

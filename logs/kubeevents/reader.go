@@ -159,6 +159,9 @@ func (r *namespaceReader) sendEvents(ctx context.Context, list []event) error {
 	if len(list) == 0 {
 		return nil
 	}
+	if err := r.forwarder.WaitForRoom(ctx); err != nil {
+		return err
+	}
 	if !r.turn.Mine() {
 		return errNotOwner
 	}

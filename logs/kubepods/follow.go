@@ -74,6 +74,8 @@ type follower struct {
 	// failingSince is the start of the current run of kubelet errors for the previous
 	// instance, or zero.
 	failingSince time.Time
+
+	uncheckedBytes int // see pauseCheckBytes
 }
 
 // A waitMode selects how a follower waits after a poll that made no progress.
@@ -346,6 +348,9 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 		if !fresh || err != nil {
 			return err
 		}
+		if err := f.waitForRoom(ctx, len(l.text)); err != nil {
+			return err
+		}
 
 		res.lines++
 		if l.truncated {
@@ -370,6 +375,22 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 		}
 	}
 	return res
+}
+
+// pauseCheckBytes is the text that a follower reads between two checks for a pause, which cost more than a line.
+const pauseCheckBytes = 4 << 10
+
+// waitForRoom waits before a line of that size while the source is paused.
+func (f *follower) waitForRoom(ctx context.Context, bytes int) error {
+	f.uncheckedBytes += bytes + 1
+	if f.uncheckedBytes < pauseCheckBytes {
+		return nil
+	}
+	f.uncheckedBytes = 0
+
+	f.log.blocked.Store(true)
+	defer f.log.blocked.Store(false)
+	return f.source.forwarder.WaitForRoom(ctx)
 }
 
 // appendPartialLine buffers an unterminated line after all earlier lines, and waits for the sink.

@@ -50,6 +50,7 @@ type fleet struct {
 	loans   []owner.Loan
 	nodes   map[string]*node // the running nodes
 	all     []*node
+	demand  telemetry.Demand // of all nodes
 }
 
 // A node is one source.
@@ -209,6 +210,18 @@ func (s nodeSink) Append(ctx context.Context, list []logs.Entry) error {
 	return s.fleet.sink.Append(ctx, list)
 }
 
+func (s nodeSink) FindDemand() telemetry.Demand {
+	s.fleet.mu.Lock()
+	defer s.fleet.mu.Unlock()
+	return s.fleet.demand
+}
+
+func (f *fleet) setDemand(d telemetry.Demand) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.demand = d
+}
+
 // kill stops a node without a handover. The others detect it after a delay.
 func (f *fleet) kill(name string) {
 	f.mu.Lock()
@@ -269,6 +282,26 @@ func (f *fleet) checkExactlyOnce() {
 
 func TestStableFleetReadsEachLineOnce(t *testing.T) {
 	runFleet(t, 20, func(f *fleet) { f.writeFor(20 * time.Second) }, (*fleet).checkExactlyOnce)
+}
+
+func TestLogsThatMoveDuringAPauseAreReadOnce(t *testing.T) {
+	runFleet(t, 20, func(f *fleet) {
+		f.setDemand(telemetry.NeedsPause)
+		for i, c := range f.containers {
+			for range 10 {
+				c.Write("%d: %d %s", i, f.written[i], strings.Repeat("x", pauseCheckBytes))
+				f.written[i]++
+			}
+		}
+
+		f.startNode("d", time.Now().Add(leadTime))
+		f.writeFor(time.Minute)
+		f.leave("a")
+		if lost, _ := f.countErrors(); lost < 10*len(f.containers) {
+			t.Errorf("only %d lines are unread during the pause", lost)
+		}
+		f.setDemand(telemetry.NeedsData)
+	}, (*fleet).checkExactlyOnce)
 }
 
 func TestPlannedHandoversAreExactlyOnce(t *testing.T) {

@@ -27,7 +27,7 @@ type containerLog struct {
 	origin *logs.Origin
 	wake   chan struct{} // signalled when the container may have started
 
-	blocked atomic.Bool // the next line is waiting for space in the buffer
+	blocked atomic.Bool // the next line is waiting for space in the buffer or in a queue
 
 	mu       sync.Mutex
 	instance containerInstance // the instance that was read last

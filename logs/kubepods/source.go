@@ -108,6 +108,8 @@ func New(cfg Config) (*Source, error) {
 		Flow:   cfg.Flow,
 		Lines:  s.metrics.lines,
 		Branch: logs.NewBranch(cfg.ID),
+
+		PausesReaders: true, // a line that waited in the buffer would be sent after its log has moved
 	})
 	return s, nil
 }

@@ -40,6 +40,9 @@ type Config struct {
 
 	// Branch is set in all entries. A source needs one if another source may use the same Origin.ID.
 	Branch logs.Branch
+
+	// PausesReaders is set if the source calls WaitForRoom before it buffers lines. Forward then does not wait.
+	PausesReaders bool
 }
 
 // A Forwarder appends the lines of one source to its sink. It is safe for concurrent use.
@@ -53,12 +56,19 @@ type Forwarder struct {
 func NewForwarder(cfg Config) *Forwarder { return &Forwarder{cfg: cfg} }
 
 // Forward appends entries until the sink accepts them. It returns the last error if ctx is done first.
+// Lines that can be read again first wait while f is paused.
 func (f *Forwarder) Forward(ctx context.Context, entries []logs.Entry) error {
 	return f.ForwardUntil(ctx, nil, entries)
 }
 
 // ForwardUntil is like Forward, but makes no further attempt after stop is closed.
 func (f *Forwarder) ForwardUntil(ctx context.Context, stop <-chan struct{}, entries []logs.Entry) error {
+	if len(entries) > 0 && entries[0].Origin != nil && !f.cfg.PausesReaders {
+		if err := f.waitForRoomUntil(ctx, stop); err != nil {
+			return err
+		}
+	}
+
 	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for {
 		err := f.TryForward(ctx, entries)

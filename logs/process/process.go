@@ -39,6 +39,7 @@ import (
 	"github.com/divvy-collector/divvy/base/filewatch"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -153,6 +154,9 @@ func (p *Pipeline) Delivered(ctx context.Context) error {
 
 // Sync implements logs.Syncer.
 func (p *Pipeline) Sync() error { return logs.Sync(p.state.Load().next) }
+
+// FindDemand implements logs.Demander.
+func (p *Pipeline) FindDemand() telemetry.Demand { return logs.FindDemand(p.state.Load().next) }
 
 // Append passes list through the stages and appends the result to the next sink.
 func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {

@@ -26,6 +26,8 @@
 // lines that it has already appended, after a kill or because a stage held a line. Each queue then
 // skips the lines that it already has (dedup.go).
 //
+// Sources that can read again pause before a queue reaches its size limit: see telemetry.Demand.
+//
 // Invariant: a line that Append accepted is dropped only because of the receiver's response or the
 // queue's size limit, and is always counted.
 //

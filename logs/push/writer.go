@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver/queue"
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
 
@@ -131,6 +132,14 @@ func (w *Writer) Sync() (err error) {
 		}
 	}
 	return err
+}
+
+// FindDemand implements logs.Demander.
+func (w *Writer) FindDemand() (d telemetry.Demand) {
+	for _, e := range w.set.Handlers() {
+		d = max(d, e.FindDemand())
+	}
+	return d
 }
 
 // Append returns nil once list is queued and thus survives a crash. It waits for queues that are

@@ -99,6 +99,9 @@ func (r *Rules) Delivered(ctx context.Context) error { return logs.Delivered(ctx
 // Sync implements logs.Syncer.
 func (r *Rules) Sync() error { return logs.Sync(r.state.Load().next) }
 
+// FindDemand implements logs.Demander.
+func (r *Rules) FindDemand() telemetry.Demand { return logs.FindDemand(r.state.Load().next) }
+
 // Append forwards the entries that the rules keep, and returns the error of the next sink.
 func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 	st := r.state.Load()

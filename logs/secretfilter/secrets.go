@@ -27,6 +27,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -106,6 +107,9 @@ func (f *Filter) Delivered(ctx context.Context) error {
 
 // Sync implements logs.Syncer.
 func (f *Filter) Sync() error { return logs.Sync(f.state.Load().Next) }
+
+// FindDemand implements logs.Demander.
+func (f *Filter) FindDemand() telemetry.Demand { return logs.FindDemand(f.state.Load().Next) }
 
 // A workspace holds the buffers of one Append. Workspaces are pooled.
 type workspace struct {

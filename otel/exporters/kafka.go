@@ -35,19 +35,15 @@ func Kafka() component.Factory {
 		e := &kafkaExporter{reporter: newReporter(set, wire.Signals[:]...), cfg: c.(*kafkaexporter.Config)}
 		return e, kgo.ValidateOpts(e.buildOptions()...)
 	}
-	return runner.PosterFactory{Factory: kafkaFactory{kafkaexporter.NewFactory()}, Create: create}
+	return runner.PosterFactory{Factory: kafkaexporter.NewFactory(), Create: create, SetDefaults: setKafkaDefaults}
 }
 
-// A kafkaFactory has the defaults of Kafka's own client. With the Collector's, the crash of a broker loses
-// acknowledged records, and a broker that waits for a replica gets them twice.
-type kafkaFactory struct{ exporter.Factory }
-
-// CreateDefaultConfig implements component.Factory.
-func (f kafkaFactory) CreateDefaultConfig() component.Config {
-	cfg := f.Factory.CreateDefaultConfig().(*kafkaexporter.Config)
+// setKafkaDefaults sets the defaults of Kafka's own client. With the Collector's, the crash of a broker
+// loses acknowledged records.
+func setKafkaDefaults(c component.Config) {
+	cfg := c.(*kafkaexporter.Config)
 	cfg.Producer.RequiredAcks = configkafka.WaitForAll
-	cfg.TimeoutSettings.Timeout = 30 * time.Second
-	return cfg
+	cfg.TimeoutSettings.Timeout = defaultTimeout
 }
 
 type kafkaExporter struct {

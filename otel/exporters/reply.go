@@ -64,6 +64,10 @@ func newReply(outcome deliver.Outcome, code string, err error) otel.Reply {
 	return otel.Reply{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}
 }
 
+// defaultTimeout is that of otelcol.exporter.otlphttp. With the Collector's five seconds, a slow server
+// gets data twice.
+const defaultTimeout = 30 * time.Second
+
 // unsetTimeout replaces a timeout of zero.
 const unsetTimeout = time.Minute
 

@@ -35,7 +35,8 @@ func Zipkin() component.Factory {
 		}
 		return e, nil
 	}
-	return runner.PosterFactory{Factory: zipkinexporter.NewFactory(), Create: create}
+	setDefaults := func(c component.Config) { c.(*zipkinexporter.Config).ClientConfig.Timeout = defaultTimeout }
+	return runner.PosterFactory{Factory: zipkinexporter.NewFactory(), Create: create, SetDefaults: setDefaults}
 }
 
 type zipkinExporter struct {

@@ -32,6 +32,7 @@ import (
 	"github.com/divvy-collector/divvy/otel/runner"
 	"github.com/divvy-collector/divvy/otel/store"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -106,6 +107,7 @@ func New(cfg Config, s Settings) *Balancer {
 		members:   map[string]*member{},
 	}
 	b.gate.SetNeeds(b.findNeeds)
+	b.gate.SetDemand(b.findDemand)
 	b.collector.balancer.Store(b)
 	cfg.Registry.MustRegister(b.collector)
 	return b
@@ -118,6 +120,15 @@ func (b *Balancer) findNeeds(wire.Signal) otel.Needs {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.settings.Store.Needs
+}
+
+func (b *Balancer) findDemand(s wire.Signal) (d telemetry.Demand) {
+	if routes := b.routes.Load(); routes != nil {
+		for _, gate := range routes.gates {
+			d = max(d, gate.FindDemand(s))
+		}
+	}
+	return d
 }
 
 // Configure replaces the settings.

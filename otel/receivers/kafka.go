@@ -158,6 +158,7 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 		Topics:     r.cfg.resolveSignal(r.signal).Topics,
 		Group:      r.cfg.Consumer.GroupID,
 		Handle:     r.storeRecords,
+		IsPaused:   func() bool { return isPaused(host, r.signal) },
 		Memory:     r.memory,
 		StartAtEnd: r.cfg.Consumer.InitialOffset == configkafka.LatestOffset,
 		LoadOptions: func(ctx context.Context) ([]kgo.Opt, error) {

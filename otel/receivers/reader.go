@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/adapter"
@@ -15,8 +16,11 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 	"go.uber.org/zap"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/logs/logsource"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -25,16 +29,19 @@ import (
 const lastAttemptsTimeout = time.Second
 
 // A reader is the common part of the receivers that can read their logs again. It loads and syncs
-// their positions, and retries their requests.
+// their positions, pauses them for a full queue, and retries their requests.
 type reader struct {
 	*monitor
 	positions *Positions
 	next      consumer.Logs
 	retry     backoff.Backoff
 	log       *zap.Logger
+	host      component.Host     // set by Start
+	ledger    *accounting.Ledger // set by Start
 
 	retrying    context.Context
 	stopRetries context.CancelFunc
+	isStopping  atomic.Bool
 }
 
 // newReader returns a reader, and the settings with which its receiver must be created. failures are
@@ -48,12 +55,16 @@ func newReader(set receiver.Settings, p *Positions, next consumer.Logs, failures
 
 // Start implements component.Component.
 func (r *reader) Start(ctx context.Context, host component.Host) error {
+	r.host = host
+	r.ledger = accounting.FromContext(ctx)
 	r.positions.load(r.log)
 	return r.monitor.Start(ctx, host)
 }
 
 // Shutdown implements component.Component.
 func (r *reader) Shutdown(ctx context.Context) error {
+	r.isStopping.Store(true)
+
 	// The input cancels its own requests first. Those of an operator that holds entries have no deadline.
 	timer := time.AfterFunc(3*lastAttemptsTimeout, r.stopRetries)
 	defer timer.Stop()
@@ -67,6 +78,12 @@ func (r *reader) forward(ctx context.Context, d plog.Logs) error {
 	ctx, cancel := context.WithCancel(telemetry.WithSender(ctx))
 	defer cancel()
 	defer context.AfterFunc(r.retrying, cancel)()
+
+	// A stop ends the pause, because the entries that an operator has held are not read again.
+	mustWait := func() bool { return !r.isStopping.Load() && isPaused(r.host, wire.Logs) }
+	if err := logsource.WaitWhilePaused(ctx, r.ledger, mustWait); err != nil {
+		return consumererror.NewPermanent(err) // so that the library does not retry
+	}
 
 	var progress otel.Progress
 	for retry := r.retry; ; {
@@ -84,6 +101,12 @@ func (r *reader) forward(ctx context.Context, d plog.Logs) error {
 			return consumererror.NewPermanent(err) // so that the library does not retry
 		}
 	}
+}
+
+// isPaused reports whether a receiver that can read a signal again should wait.
+func isPaused(host component.Host, s wire.Signal) bool {
+	d, ok := host.(otel.Demander)
+	return ok && d.FindDemand(s) == telemetry.NeedsPause
 }
 
 // createOperators makes the receiver a pipeline of operators, whose output is passed to forward.

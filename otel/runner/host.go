@@ -10,10 +10,13 @@ import (
 
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/otel"
 )
 
 // An instanceHost gives a component its extensions, sockets and memory, and receives its status.
 type instanceHost struct {
+	otel.Demander // of its output
+
 	extensions map[component.ID]component.Component
 	onStatus   func(error) // receives the component's error, or nil when it is healthy
 	sockets    *listener.Sockets

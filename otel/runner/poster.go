@@ -15,6 +15,16 @@ import (
 type PosterFactory struct {
 	component.Factory // of its configuration
 	Create            func(exporter.Settings, component.Config) (Poster, error)
+	SetDefaults       func(component.Config) // replaces defaults of Factory; may be nil
+}
+
+// CreateDefaultConfig implements component.Factory.
+func (f PosterFactory) CreateDefaultConfig() component.Config {
+	cfg := f.Factory.CreateDefaultConfig()
+	if f.SetDefaults != nil {
+		f.SetDefaults(cfg)
+	}
+	return cfg
 }
 
 // A Poster is an exporter of encoded requests.

@@ -153,6 +153,7 @@ func (r *Runner) runInstances(ctx context.Context) {
 // startInstance waits for the extensions of b, and then creates and starts its component.
 func (r *Runner) startInstance(ctx context.Context, b Blueprint, watch *watchdog) (instance, error) {
 	h := instanceHost{
+		Demander:   r.cfg.Next,
 		extensions: map[component.ID]component.Component{},
 		onStatus:   watch.status.set,
 		sockets:    &r.sockets,

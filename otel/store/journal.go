@@ -46,6 +46,7 @@ type Journal struct {
 func NewJournal(dir string, log *slog.Logger, next *otel.Gate) *Journal {
 	j := &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, gate: otel.NewGate(next.Name()), next: next}
 	j.gate.SetNeeds(next.FindNeeds)
+	j.gate.SetDemand(next.FindDemand)
 	return j
 }
 

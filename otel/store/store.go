@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver/writer"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 )
@@ -91,6 +92,7 @@ func New(cfg Config, next *otel.Gate, settings Settings) *Store {
 	}
 	s.settings.Store(&settings)
 	s.gate.SetNeeds(func(wire.Signal) otel.Needs { return s.settings.Load().Needs })
+	s.gate.SetDemand(s.findDemand)
 	s.primary = newSignalQueue(&s.sharedState, metricsDir)
 	s.queues = map[string]*signalQueue{metricsDir: s.primary}
 	s.counters = newDeliveryCounters(cfg.Registry, next.ExporterID(), s.listQueues)
@@ -103,6 +105,21 @@ func (s *Store) Gate() *otel.Gate { return s.gate }
 // MatchStored returns whether the Store may send the queues that another one has left in dir.
 func (s *Store) MatchStored(dir string) account.Match {
 	return writer.MatchAccount(dir, s.settings.Load().Account, s.cfg.Cluster)
+}
+
+// findDemand returns the Demand of the queues of a signal.
+func (s *Store) findDemand(signal wire.Signal) telemetry.Demand {
+	var demands []telemetry.Demand
+	for _, q := range s.listQueues() {
+		if q.signal == signal {
+			demands = append(demands, q.endpoint.FindDemand())
+		}
+	}
+
+	if len(demands) == 0 {
+		return telemetry.NeedsData // the first request opens a queue
+	}
+	return slices.Max(demands)
 }
 
 // ensureQueue returns the queue of a directory, and starts it if it is new. Run must be

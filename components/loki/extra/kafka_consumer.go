@@ -102,6 +102,7 @@ func (k *kafkaSource) Run(ctx context.Context) error {
 			Group:       s.group,
 			LoadOptions: s.loadOptions,
 			Handle:      kafka.NewLineHandler(k.source, s.group, decode),
+			IsPaused:    k.source.IsPaused,
 			Report:      k.setHealth,
 			Memory:      k.env.Memory,
 		})
