@@ -61,7 +61,7 @@ func newAgeingLoad(fx *fixture, lines *loki.Loki) *ageingLoad {
 	mux.Handle("/write", l.addOutages(fx.receiver))
 	mux.Handle("/push", l.addOutages(lines))
 	mux.Handle("/lasting/", l.addOutages(l.receiveSpans("lasting")))
-	mux.Handle("/renamed/", l.receiveSpans("renamed")) // a rename during an outage would abandon a queue
+	mux.Handle("/renamed/", l.receiveSpans("renamed"))
 	server := fx.serve(fx.host+":28000", mux)
 	fx.t.Cleanup(func() { server.Close() })
 
