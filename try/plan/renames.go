@@ -35,7 +35,10 @@ func followsRename(q status.Endpoint, old, c *Component) bool {
 	}
 
 	changesURL := slices.ContainsFunc(c.edits, func(e edit) bool { return urlArgument.MatchString(e.path) })
-	if strings.HasSuffix(c.Kind, "write") {
+	switch {
+	case c.lacksURL:
+		changesURL = changesURL || c.ID != findRoot(c.ID) // the arguments of its module may have changed
+	case strings.HasSuffix(c.Kind, "write"):
 		changesURL = !slices.Contains(c.urls, q.URL)
 	}
 

@@ -61,7 +61,7 @@ func TestPlanDoubtsQueuesOfChangedURLs(t *testing.T) {
 		f(0, `A")`, `B"); name = "q"`)
 		f(1, `A")`, `B")`)
 		f(1, `A")`, `A") + "?x=1"`)
-		f(1, `A")`, `A"); name = "other"`)
+		f(0, `A")`, `A"); name = "other"`)
 	}
 }
 
