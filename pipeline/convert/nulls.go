@@ -11,19 +11,20 @@ import (
 var (
 	// zeroValues are written in place of a null.
 	zeroValues = map[string]string{
-		"regex":               "",
-		"replacement":         "",
-		"separator":           "",
-		"tag_separator":       "",
-		"honor_timestamps":    "false",
-		"enable_compression":  "false",
-		"follow_redirects":    "false",
-		"enable_http2":        "false",
-		"allow_stale":         "false",
-		"match_first_network": "false",
-		"send":                "false",
-		"max_retries":         "0",
-		"retry_on_http_429":   "false",
+		"regex":                  "",
+		"replacement":            "",
+		"separator":              "",
+		"tag_separator":          "",
+		"honor_timestamps":       "false",
+		"enable_compression":     "false",
+		"follow_redirects":       "false",
+		"enable_http2":           "false",
+		"allow_stale":            "false",
+		"match_first_network":    "false",
+		"send":                   "false",
+		"max_retries":            "0",
+		"retry_on_http_429":      "false",
+		"send_native_histograms": "false",
 	}
 	// defaultedSettings have no useful zero value. They get their default and a note.
 	defaultedSettings = []string{
