@@ -2,12 +2,19 @@ package otelcol
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/components/prometheus"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
@@ -59,4 +66,29 @@ test.source "end" { forward_to = [] }`, in.kind(end))
 	if !slices.ContainsFunc(got, func(p sinktest.Point) bool { return p.Series == info }) {
 		t.Errorf("got %+v; want also %s", got, info)
 	}
+}
+
+func TestScrapedMetricsKeepTheirTypesByDefault(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `# TYPE orders_total counter
+orders_total 7
+# TYPE latency histogram
+latency_bucket{le="1"} 2
+latency_bucket{le="+Inf"} 3
+latency_sum 4
+latency_count 3
+`)
+	}))
+	t.Cleanup(target.Close)
+
+	b := newBackend(t)
+	env := kinds.Env{Dir: t.TempDir(), Self: "a", View: cell.New(owner.Alone("a"))}
+	startNodeWithEnv(t, env, b.buildConfig("", "", fmt.Sprintf(`
+		prometheus.scrape "x" {
+			targets = [{"__address__" = %q}]; scrape_interval = "1s"; scrape_timeout = "1s"
+			forward_to = [otelcol.receiver.prometheus.x.receiver]
+		}
+		otelcol.receiver.prometheus "x" { output { metrics = OUT } }`, target.Listener.Addr())), prometheus.Scrape())
+
+	b.awaitTexts(`"name":"orders_total","sum"`, `"isMonotonic":true`, `"name":"latency","histogram"`)
 }

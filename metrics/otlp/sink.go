@@ -105,8 +105,6 @@ func (s *Sink) Epoch() telemetry.Epoch { return s.epoch }
 
 // Resolve returns the handle of a series, and updates the series if its metadata has changed.
 func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
-	md = aggregation.WithoutHint(md)
-
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -132,8 +130,11 @@ func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 	return s.id.Handle(i)
 }
 
-// hasMetadata reports whether s has the type, help and unit of md.
+// hasMetadata reports whether s has the type of md, and its help and unit unless it is only a hint.
 func (s *Series) hasMetadata(md *telemetry.Metadata) bool {
+	if aggregation.WithoutHint(md) == nil {
+		return s.typ == md.Type
+	}
 	return s.typ == md.Type && s.help == md.Help && s.unit == md.Unit
 }
 

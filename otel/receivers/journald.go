@@ -3,6 +3,7 @@ package receivers
 import (
 	"context"
 	"errors"
+	"regexp"
 	"sync"
 	"time"
 
@@ -87,6 +88,8 @@ const (
 	startKey  = "firstStart"     // the time of the very first start, if that was at the end
 )
 
+var cursorPattern = regexp.MustCompile(`^([a-z]=[0-9a-f]+;?)+$`)
+
 // Start implements operator.Operator.
 func (in *journalInput) Start(mirror operator.Persister) error {
 	ctx := context.Background()
@@ -96,6 +99,14 @@ func (in *journalInput) Start(mirror operator.Persister) error {
 	cursor, err := s.Get(ctx, cursorKey)
 	if err != nil {
 		return err
+	}
+
+	// The mirror has no checksums, and may have the only copy.
+	if own := s.positions.get(cursorKey); own != nil && !cursorPattern.Match(cursor) {
+		cursor = own
+	}
+	if cursor != nil {
+		_ = s.Set(ctx, cursorKey, cursor) // the next batch reports a failing disk
 	}
 
 	// Until an entry has been read there is no cursor, so the time of the first start replaces it.

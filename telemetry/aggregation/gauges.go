@@ -12,7 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// gaugeHint is the result of TypeHint. It has no family, unlike the metadata of any source.
+// gaugeHint is the result of TypeHint for a gauge whose name would make a rule take it for a counter. It
+// has no family, unlike the metadata of any source.
 var gaugeHint = telemetry.Metadata{Type: model.MetricTypeGauge}
 
 // IsMisnamedGauge reports whether metadata declares values that may fall, for series with a counter's
@@ -27,18 +28,38 @@ func IsMisnamedGauge(md *telemetry.Metadata) bool {
 	return md.Type == model.MetricTypeGaugeHistogram
 }
 
-// TypeHint returns the metadata that a source passes to Sink.Resolve if it does not forward the real one.
-// That is nil, except for a gauge whose name would make a rule take it for a counter.
+// plainHints are the other results of TypeHint.
+var plainHints = [...]telemetry.Metadata{
+	{Type: model.MetricTypeCounter},
+	{Type: model.MetricTypeGauge},
+	{Type: model.MetricTypeHistogram},
+	{Type: model.MetricTypeSummary},
+}
+
+// TypeHint returns the metadata that a source passes to Sink.Resolve if it does not forward the real one,
+// or nil. It has only the type, which the rules of aggregations and the conversion to OTLP need.
 func TypeHint(name string, declared model.MetricType) *telemetry.Metadata {
 	mayFall := declared == model.MetricTypeGauge || declared == model.MetricTypeGaugeHistogram
 	if mayFall && HasCounterSuffix(name) {
 		return &gaugeHint
 	}
+
+	for i := range plainHints {
+		if plainHints[i].Type == declared {
+			return &plainHints[i]
+		}
+	}
 	return nil
 }
 
-// WithoutHint returns md, or nil if it is a result of TypeHint, which must not leave the process.
+// WithoutHint returns md, or nil if it is a result of TypeHint, which must not be sent as metadata.
 func WithoutHint(md *telemetry.Metadata) *telemetry.Metadata {
+	for i := range plainHints {
+		if md == &plainHints[i] {
+			return nil
+		}
+	}
+
 	if md == &gaugeHint {
 		return nil
 	}

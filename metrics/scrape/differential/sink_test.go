@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 )
 
 // A recordingSink collects batches like the oracle's storage.
@@ -36,7 +37,7 @@ func (r *recordingSink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) t
 		r.refs[text] = i
 		r.names, r.md = append(r.names, text), append(r.md, nil)
 	}
-	r.md[i] = md
+	r.md[i] = aggregation.WithoutHint(md)
 	return r.id.Handle(i)
 }
 

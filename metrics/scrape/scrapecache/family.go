@@ -99,10 +99,7 @@ func (f *family) findMetadata(name string) *telemetry.Metadata {
 func (f *family) findTypeHint(lset telemetry.Labels) *telemetry.Metadata {
 	familyName, metric := f.typeName, f.parsedType
 	if f.parsed == nil {
-		familyName, metric = f.parseGaugeLine()
-	}
-	if metric != model.MetricTypeGauge && metric != model.MetricTypeGaugeHistogram {
-		return nil
+		familyName, metric = f.parseTypeLine()
 	}
 
 	name := lset.Get(model.MetricNameLabel)
@@ -113,11 +110,17 @@ func (f *family) findTypeHint(lset telemetry.Labels) *telemetry.Metadata {
 	return hint
 }
 
-// parseGaugeLine returns the name and the type in the last TYPE line, if it declares a gauge or a gauge
-// histogram. Package exposition rejects the latter, which only OpenMetrics has.
-func (f *family) parseGaugeLine() (name []byte, metric model.MetricType) {
+// hintedTypes are the types that may have a hint. "gaugehistogram" precedes its suffix "histogram".
+var hintedTypes = [...]model.MetricType{
+	model.MetricTypeGauge, model.MetricTypeCounter, model.MetricTypeGaugeHistogram,
+	model.MetricTypeHistogram, model.MetricTypeSummary,
+}
+
+// parseTypeLine returns the name and the type in the last TYPE line, if that is one of hintedTypes.
+// Package exposition rejects a gauge histogram, which only OpenMetrics has.
+func (f *family) parseTypeLine() (name []byte, metric model.MetricType) {
 	line := bytes.TrimSpace(f.typeLine)
-	for _, metric := range [...]model.MetricType{model.MetricTypeGauge, model.MetricTypeGaugeHistogram} {
+	for _, metric := range hintedTypes {
 		if rest, ok := bytes.CutSuffix(line, []byte(metric)); ok {
 			_, name, _ = bytes.Cut(rest, []byte("TYPE"))
 			return bytes.Trim(name, " \t\""), metric
