@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/cell"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/cluster/singleton"
@@ -31,6 +32,7 @@ type singleInstance struct {
 	env      kinds.Env
 	key      owner.Key
 	tasks    *singleton.Tasks
+	received *cell.Cell[[]byte] // the latest positions of another owner
 }
 
 func newSingleton(env kinds.Env, i *instance, args any) *singleInstance {
@@ -40,8 +42,12 @@ func newSingleton(env kinds.Env, i *instance, args any) *singleInstance {
 		instance: i,
 		env:      env,
 		key:      owner.StringKey(env.ID),
-		tasks:    singleton.New(env.Once(isClustered(args))),
+		received: cell.New[[]byte](nil),
 	}
+
+	cluster := env.Once(isClustered(args))
+	cluster.Store = func(_ owner.Key, state []byte) { s.received.Set(state) }
+	s.tasks = singleton.New(cluster)
 	s.tasks.Set(map[owner.Key]singleton.Do{s.key: s.runInstance})
 	return s
 }
@@ -78,8 +84,35 @@ func (s *singleInstance) runUntilDone(ctx context.Context) {
 
 // Run runs the instance whenever this node owns it, until ctx is done.
 func (s *singleInstance) Run(ctx context.Context) error {
+	storing := supervise.NewGroup(ctx)
+	defer storing.Wait()
+	if s.instance.positions != nil {
+		storing.Go(func() { s.storeReceived(ctx) })
+	}
+
 	s.tasks.Run(ctx)
 	return nil
+}
+
+// storeReceived stores the positions of other owners, because this node may be the first to start
+// after all have stopped.
+func (s *singleInstance) storeReceived(ctx context.Context) {
+	log := instrument.NewZapLogger(s.env.Log)
+	for {
+		isLast := ctx.Err() != nil
+		state, changed := s.received.Get()
+		if state != nil {
+			s.instance.positions.AdoptVersions(state, log)
+		}
+		if isLast {
+			return
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Update applies new arguments, which may turn clustering on or off.

@@ -125,6 +125,28 @@ func TestKafkaReceiverDecodesPlainRecords(t *testing.T) {
 	f("azure_resource_logs", `{"records": [{"time": "2026-03-01T10:00:00Z", "category": "Audit", "resourceId": "/r"}]}`, "Audit")
 }
 
+func TestKafkaReceiverRetriesOnlyTheFailingOutput(t *testing.T) {
+	b, name := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs")), filepath.Join(t.TempDir(), "out")
+	b.Connect().ProduceSync(t.Context(), &kgo.Record{Topic: "otlp_logs", Value: []byte("abc")})
+
+	failing := &lineSink{}
+	failing.rejections.Store(2)
+	startNode(t, t.TempDir(), fmt.Sprintf(`
+		test.sink "a" { }
+		otelcol.exporter.file "a" { path = %q }
+		otelcol.receiver.kafka "a" {
+			brokers        = [%q]
+			initial_offset = "earliest"
+			logs { encoding = "text" }
+			output { logs = [otelcol.exporter.file.a.input, test.sink.a.input] }
+		}`, name, b.Address), failing.kind())
+
+	failing.awaitOnce(t, "abc")
+	if content, _ := os.ReadFile(name); strings.Count(string(content), "abc") != 1 {
+		t.Errorf("the working output got %s", content)
+	}
+}
+
 // awaitFile waits until the content of a file matches a regular expression.
 func awaitFile(t *testing.T, name, pattern string) {
 	t.Helper()
