@@ -292,7 +292,8 @@ func (h *podHistory) awaitWatches(t *testing.T, want int64) {
 func TestObjectWatchResumes(t *testing.T) {
 	history := &podHistory{latest: cell.New(1)}
 	serveAPI(t, history)
-	dir, config, sink := t.TempDir(), strings.Replace(podWatcher, "true", "false", 1), &lineSink{}
+	dir := t.TempDir()
+	config, sink := strings.Replace(podWatcher, "true", "false", 1), &lineSink{}
 
 	history.failures.Store(1)
 	n := startReader(t, dir, config, sink)

@@ -12,7 +12,6 @@ import (
 	"go.opentelemetry.io/collector/extension/xextension/storage"
 	"go.uber.org/zap"
 
-	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
 	"github.com/divvy-collector/divvy/otel/instrument"
 )
@@ -140,10 +139,9 @@ type fileOutput struct {
 	operator.Operator
 
 	mu       sync.Mutex
-	isClosed bool
-	batches  sync.WaitGroup // in progress
-
-	lastEnd syncs.AtomicTime // of a batch
+	batches  int           // in progress
+	lastEnd  time.Time     // of a batch
+	finished chan struct{} // nil until close; signalled when the last batch ends
 }
 
 // settleTime lets a reader advance its offset after its batch has returned. The library has no signal for that.
@@ -155,36 +153,48 @@ func (o *fileOutput) ProcessBatch(ctx context.Context, entries []*entry.Entry) e
 		<-ctx.Done()
 		return nil // the next input reads the entries again
 	}
-	defer o.batches.Done()
 
-	err := o.Operator.ProcessBatch(ctx, entries)
-	o.lastEnd.Store(time.Now())
-	return err
+	defer o.endBatch()
+	return o.Operator.ProcessBatch(ctx, entries)
 }
 
 func (o *fileOutput) tryAddBatch() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	if !o.isClosed {
-		o.batches.Add(1)
+	if o.finished != nil {
+		return false
 	}
-	return !o.isClosed
+	o.batches++
+	return true
+}
+
+func (o *fileOutput) endBatch() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	o.batches--
+	o.lastEnd = time.Now()
+	if o.batches == 0 {
+		syncs.Notify(o.finished)
+	}
 }
 
 // close blocks new batches, and waits up to lastAttemptsTimeout for those in progress.
 func (o *fileOutput) close() {
+	finished := make(chan struct{}, 1)
 	o.mu.Lock()
-	o.isClosed = true
+	o.finished = finished
+	isBusy := o.batches > 0
+	lastEnd := o.lastEnd
 	o.mu.Unlock()
 
-	ctx, cancel := context.WithTimeout(context.Background(), lastAttemptsTimeout)
-	defer cancel()
-	supervise.NewGroup(ctx).Go(func() { // ends when the input stops, at the latest
-		o.batches.Wait()
-		cancel()
-	})
-	<-ctx.Done()
-
-	time.Sleep(settleTime - min(time.Since(o.lastEnd.Load()), settleTime))
+	if isBusy {
+		select {
+		case <-finished:
+			lastEnd = time.Now()
+		case <-time.After(lastAttemptsTimeout):
+		}
+	}
+	time.Sleep(settleTime - min(time.Since(lastEnd), settleTime))
 }
