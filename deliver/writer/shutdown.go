@@ -44,9 +44,10 @@ func (e *Endpoint) emptyQueues(handOver bool) {
 		}
 
 		// A cancelled request may arrive twice. No drain waits for the quarantine, and an aborted one for no queue.
+		// A replacement has new data, which must not wait for the quarantine.
 		switch {
 		case qs.drainCtx.Err() != nil && !hasHandover:
-			newHandover(qs).suspendQueues(qs.listRunners())
+			newHandover(qs).suspendQueues(qs.listRunnersOf(mainRole, guestRole, tenantRole, seriesRole))
 		case qs.drainCtx.Err() == nil && time.Now().Before(deadline):
 			newHandover(qs).suspendQueues(qs.listRunnersOf(quarantineRole))
 		}

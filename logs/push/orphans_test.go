@@ -12,8 +12,33 @@ import (
 	"github.com/divvy-collector/divvy/base/vfs"
 )
 
-// After an endpoint's URL is corrected, the log explains how to deliver the old queue.
-func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
+func TestLinesThatWaitedForAWrongURLFollowItsCorrection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) {
+			c.FS = vfs.OS()
+			c.Dir = t.TempDir()
+			c.Endpoints[0].URL = "http://10.0.0.1:81/loki/api/v1/push"
+		})
+		defer fx.close()
+		fx.appendLine("waits", "job", "a")
+		time.Sleep(5 * time.Second)
+
+		corrected := fx.cfg
+		corrected.Endpoints = slices.Clone(fx.cfg.Endpoints)
+		corrected.Endpoints[0].URL = "http://10.0.0.1:80/loki/api/v1/push"
+		if err := fx.Update(corrected); err != nil {
+			t.Error(err)
+		}
+
+		time.Sleep(10 * time.Second)
+		if got := fx.receivedLines(); !slices.Equal(got, []string{"waits"}) {
+			t.Errorf("the receiver has %q", got)
+		}
+	})
+}
+
+// If the tenant changes with the URL, the log explains how to deliver the old queue.
+func TestLinesThatWaitedForAnotherTenantAreDeliveredOnlyByName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		fx := newFixture(t, func(c *Config) {
@@ -27,6 +52,7 @@ func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
 		corrected := fx.cfg
 		corrected.Endpoints = slices.Clone(fx.cfg.Endpoints)
 		corrected.Endpoints[0].URL = "http://10.0.0.1:80/loki/api/v1/push"
+		corrected.Endpoints[0].Tenant = "other"
 		update := func() {
 			t.Helper()
 			if err := fx.Update(corrected); err != nil {
