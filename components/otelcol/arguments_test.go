@@ -233,9 +233,6 @@ var sampleValues = []struct{ name, typ, value string }{
 
 // deviations from the manual by block and name, with the reason.
 var deviations = map[string]string{
-	"otelcol.exporter.zipkin client.timeout":     "a slow server would get spans twice",
-	"otelcol.exporter.kafka .timeout":            "a slow broker would get records twice",
-	"producer.required_acks":                     "the crash of a broker would lose records",
 	"sort_by.ascending":                          "it is in a list, where this test does not look",
 	".decision_cache":                            "sizes of zero stand for none",
 	"header.action":                              setOnCreation,
