@@ -188,6 +188,9 @@ func (b *balancer) Update(args any) error {
 		memberValues["endpoint"] = address
 		memberValues["sending_queue"] = values{"enabled": false}
 		memberValues["retry_on_failure"] = values{"enabled": false}
+		if memberValues["timeout"] == nil {
+			memberValues["timeout"] = c.Protocol.OTLP.TimeoutConfig.Timeout // shorter, so that a dead member is left soon
+		}
 		if c.Resolver.Cluster.HasValue() {
 			headers := values{loadbalance.RoutingHeader: c.Routing}
 			configured, _ := otlp["headers"].(values)

@@ -29,7 +29,10 @@ func GRPC() component.Factory {
 		r, err := newReporter(set)
 		return &grpcExporter{reporter: r, cfg: cfg.(*otlpexporter.Config)}, err
 	}
-	return runner.PosterFactory{Factory: otlpexporter.NewFactory(), Create: create}
+
+	// As over HTTP. With the Collector's five seconds, a slow server gets the data twice.
+	setDefaults := func(cfg component.Config) { cfg.(*otlpexporter.Config).TimeoutConfig.Timeout = 30 * time.Second }
+	return runner.PosterFactory{Factory: otlpexporter.NewFactory(), Create: create, SetDefaults: setDefaults}
 }
 
 type grpcExporter struct {
