@@ -90,7 +90,7 @@ type Aggregator struct {
 	takeovers    map[int]takeover // by the index of the input; usually nil
 	takeoversDue int64            // no takeover ends earlier; Unix ms
 
-	returning    map[telemetry.Handle]*returningGauge // by the handle of the next sink
+	returning    map[telemetry.Handle]*returningGauge // by the handle that Resolve has returned
 	hasReturning atomic.Bool                          // may be read without mu
 
 	trialEnd  int64                    // the time of the latest sample in a trial

@@ -26,7 +26,7 @@ type returningGauge struct {
 }
 
 // leaveFormerGroup handles a series that recent rules may have put into another group than m.rule, which may be nil.
-// raw is its handle in the next sink, or Dropped if it is an input.
+// raw is the handle that its source gets, or Dropped if its floats do not pass.
 func (a *Aggregator) leaveFormerGroup(m match, lset telemetry.Labels, md *telemetry.Metadata, raw telemetry.Handle) {
 	floats := plainFloats
 	if m.isGauge {

@@ -21,7 +21,11 @@ func (a *Aggregator) Resolve(lset telemetry.Labels, md *telemetry.Metadata) tele
 	m := match{p, rule, typ, floats == gaugeFloats}
 	if rule != nil {
 		if h, ok := a.resolveInput(m, lset, aggregation.WithoutHint(md)); ok {
-			a.leaveFormerGroup(m, lset, aggregation.WithoutHint(md), telemetry.Dropped)
+			raw := telemetry.Dropped
+			if m.passesFloats() {
+				raw = h
+			}
+			a.leaveFormerGroup(m, lset, aggregation.WithoutHint(md), raw)
 			return h
 		}
 	}
@@ -38,6 +42,9 @@ type match struct {
 	typ     sampleType
 	isGauge bool // the floats are gaugeFloats
 }
+
+// passesFloats reports whether the floats of an input also go to the next sink.
+func (m match) passesFloats() bool { return m.typ == nativeHistograms || m.rule.Preview }
 
 // resolveInput returns false if the labels are too large for a request.
 func (a *Aggregator) resolveInput(m match, lset telemetry.Labels, md *telemetry.Metadata) (telemetry.Handle, bool) {
@@ -65,7 +72,7 @@ func (a *Aggregator) resolveInput(m match, lset telemetry.Labels, md *telemetry.
 		in.set(isCurrent, m.policy == a.policy.Load())
 		in.set(isGauge, m.isGauge)
 		in.set(takesFloats, isForFloats)
-		in.set(passesFloats, !isForFloats || m.rule.Preview)
+		in.set(passesFloats, m.passesFloats())
 		in.set(passes, in.has(passesFloats))
 		a.beginTakeoverLocked(index, m, lset)
 	}
@@ -179,8 +186,7 @@ func (a *Aggregator) withdrawIfUnmatchedLocked(index int, in *input) {
 	}
 
 	// A gauge stays in its former output until the current scrape, with which it enters the new one or returns.
-	isPreview := rule != nil && rule.Preview
-	if in.Group.Kind() == wire.Gauge && in.Last != 0 && !isPreview {
+	if in.Group.Kind() == wire.Gauge && in.Last != 0 {
 		in.Last = max(in.Last, a.clock().UnixMilli()-1)
 	}
 

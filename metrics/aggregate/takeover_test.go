@@ -187,6 +187,20 @@ func TestASumOfGaugesStaysLevelWhenARuleRemovesAnotherLabel(t *testing.T) {
 }
 
 func TestASumOfGaugesStaysLevelWhenItsRuleIsRemoved(t *testing.T) {
+	checkReturnOfGauges(t, func(*fleet) []aggregation.Rule { return nil })
+}
+
+func TestASumOfGaugesStaysLevelWhenItsRuleBecomesAPreview(t *testing.T) {
+	checkReturnOfGauges(t, buildPreview)
+}
+
+func buildPreview(f *fleet) []aggregation.Rule {
+	rule := f.rules[0]
+	rule.Preview = true
+	return []aggregation.Rule{rule}
+}
+
+func checkReturnOfGauges(t *testing.T, buildRules func(*fleet) []aggregation.Rule) {
 	const pods, warmUp = 5, 30
 
 	for phase := range 10 {
@@ -194,7 +208,7 @@ func TestASumOfGaugesStaysLevelWhenItsRuleIsRemoved(t *testing.T) {
 			a := f.startAlone()
 			for i := range warmUp + 40 {
 				if i == warmUp+phase {
-					a.Update(f.settings())
+					a.Update(f.settings(buildRules(f)...))
 				}
 
 				f.add(a, fmt.Sprint("g/", i%pods), 10)
@@ -256,6 +270,7 @@ func TestARestartThatChangesTheRulesCountsNoGaugeTwice(t *testing.T) {
 	}
 	f("added", 0, none, usual)
 	f("removed", 0, usual, none)
+	f("previewed", 0, usual, buildPreview)
 	f("changed", testInterval, usual, wider) // the shard of the new output has no run yet
 }
 
