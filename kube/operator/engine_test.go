@@ -209,6 +209,21 @@ func TestEqualFinalTargetsAreDeduplicated(t *testing.T) {
 	got.awaitJobs(t, "podMonitor/shop/y/0\n\t10.0.0.1:9090 job=all instance=10.0.0.1:9090\n")
 }
 
+func TestEqualTargetsWithOtherMetricRulesAreKept(t *testing.T) {
+	t.Parallel()
+	s := kubefake.Start(t)
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
+	const spec = `{selector: {}, podMetricsEndpoints: [{port: web, relabelings: [{targetLabel: job, replacement: all}],
+  metricRelabelings: [{action: keep, sourceLabels: [__name__], regex: %s}]}]}`
+	s.Set("podmonitors", podMonitor(t, "x", fmt.Sprintf(spec, "orders")))
+	s.Set("podmonitors", podMonitor(t, "y", fmt.Sprintf(spec, "refunds")))
+	s.Set("podmonitors", podMonitor(t, "z", fmt.Sprintf(spec, "orders")))
+
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	const target = "\t10.0.0.1:8080 job=all instance=10.0.0.1:8080\n"
+	got.awaitJobs(t, "podMonitor/shop/x/0\n"+target+"podMonitor/shop/y/0\n"+target+"podMonitor/shop/z/0\n")
+}
+
 func TestInvalidObjectsDoNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)

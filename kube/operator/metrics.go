@@ -37,7 +37,7 @@ func newMetrics(reg prometheus.Registerer, objects func() []ObjectStatus) (*metr
 		}, []string{"state"}),
 		jobs:       gauge("divvy_operator_jobs", "Scrape jobs generated from custom resources."),
 		targets:    gauge("divvy_operator_targets", "Targets of all jobs."),
-		duplicates: gauge("divvy_operator_duplicate_targets", "Targets that were left out because another has the same URL and labels."),
+		duplicates: gauge("divvy_operator_duplicate_targets", "Targets that were left out because another has the same URL, labels and metric rules."),
 		watches:    gauge("divvy_operator_watches", "Watches that are open or being retried on the Kubernetes API server."),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "divvy_operator_reconcile_seconds",

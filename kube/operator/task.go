@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"fmt"
 	"iter"
 	"maps"
 	"net/url"
@@ -21,15 +22,15 @@ import (
 // A task is the mutable state from which a Job is built. It stores targets by source and group, so
 // that only changed groups are relabelled.
 type task struct {
-	object      objectKey
-	scrape      *config.ScrapeConfig
-	rules       *relabeller
-	sources     []*targetSource
-	filters     []func(group string) bool        // by source; see sources.targetSource.NewFilter
-	found       []targetlist.Table[hashedTarget] // by source, in their order
-	targetErrs  map[string]error                 // by group: targets that cannot be scraped
-	stale       []Target                         // the previous task's targets, used until all sources have synced
-	extraParams string                           // parameters beyond the first value of each
+	object     objectKey
+	scrape     *config.ScrapeConfig
+	rules      *relabeller
+	sources    []*targetSource
+	filters    []func(group string) bool        // by source; see sources.targetSource.NewFilter
+	found      []targetlist.Table[hashedTarget] // by source, in their order
+	targetErrs map[string]error                 // by group: targets that cannot be scraped
+	stale      []Target                         // the previous task's targets, used until all sources have synced
+	variant    uint64                           // see hashVariant
 
 	last     *Job     // the last published job, or nil
 	replaced []Target // of the job before last, until the next list is published
@@ -46,13 +47,13 @@ type hashedTarget struct {
 // sources have found already.
 func newTask(object objectKey, c *config.ScrapeConfig, from []*targetSource, r restriction) *task {
 	t := &task{
-		object:      object,
-		scrape:      c,
-		rules:       newRelabeller(c),
-		sources:     from,
-		found:       make([]targetlist.Table[hashedTarget], len(from)),
-		targetErrs:  map[string]error{},
-		extraParams: encodeExtraParams(c.Params),
+		object:     object,
+		scrape:     c,
+		rules:      newRelabeller(c),
+		sources:    from,
+		found:      make([]targetlist.Table[hashedTarget], len(from)),
+		targetErrs: map[string]error{},
+		variant:    hashVariant(c),
 	}
 	t.rules.restriction = r
 
@@ -133,10 +134,7 @@ func (t *task) appendHashed(out []hashedTarget, list []Target) []hashedTarget {
 		h, buf = target.Labels.HashWithoutLabels(buf,
 			classicLabel, nhcbLabel, owner.HostLabel, owner.PodHostLabel, owner.ZoneLabel,
 			model.ScrapeIntervalLabel, nativeLabel, model.ScrapeTimeoutLabel)
-		if t.extraParams != "" {
-			h ^= xxhash.Sum64String(t.extraParams)
-		}
-		out = append(out, hashedTarget{target, h})
+		out = append(out, hashedTarget{target, h ^ t.variant})
 	}
 	return out
 }
@@ -185,6 +183,16 @@ func (t *task) adoptJob(j *Job) {
 // software uses for sharding.
 func sameTarget(a, b Target) bool {
 	return labels.Equal(a.Labels, b.Labels) && labels.Equal(a.Own, b.Own)
+}
+
+// hashVariant returns a hash of the settings with which targets that have equal labels yield different series.
+func hashVariant(c *config.ScrapeConfig) uint64 {
+	text := []byte(encodeExtraParams(c.Params))
+	for _, r := range c.MetricRelabelConfigs {
+		text = fmt.Appendf(text, "\n%s %q %q %q %d %q %q",
+			r.Action, r.SourceLabels, r.Separator, r.Regex, r.Modulus, r.TargetLabel, r.Replacement)
+	}
+	return xxhash.Sum64(text)
 }
 
 // encodeExtraParams encodes all but the first value of each parameter, because labels hold only the
