@@ -1,6 +1,8 @@
 package writer
 
 import (
+	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/vfs"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -52,7 +54,7 @@ func (e *Endpoint) FindDemand() telemetry.Demand {
 func (s queueSender) judgeTenant(a deliver.Answer) {
 	qs, p := s.set, &s.queue.progress
 	if !isRetried(a) {
-		p.failsAlone.Store(false)
+		s.setFailsAlone(false)
 		return
 	}
 
@@ -65,6 +67,45 @@ func (s queueSender) judgeTenant(a deliver.Answer) {
 	hasOnlyBacklog := mayBePaused && qs.sumStats().Records == s.queue.Stats().Records
 
 	if failsAgain || hasOnlyBacklog || isTenantRejection(a) {
-		p.failsAlone.Store(true)
+		s.setFailsAlone(true)
+	}
+}
+
+// The marker of a tenant's queue has one byte with failsAlone, because a process that starts in a pause
+// gets no data of other tenants with which to judge again. An empty marker, as of 0.6.0, counts as
+// aloneMark: that release did not pause.
+const (
+	aloneMark  = 'A'
+	sharedMark = 'S'
+)
+
+func (s queueSender) setFailsAlone(failsAlone bool) {
+	was := s.queue.progress.failsAlone.Swap(failsAlone)
+	if was != failsAlone {
+		s.queue.storeFailsAlone(s.set.side.disk)
+	}
+}
+
+// storeFailsAlone ignores errors, because the next process can deliver without the mark.
+func (r *queueRunner) storeFailsAlone(disk vfs.FS) {
+	if r.tenantHash == "" {
+		return
+	}
+
+	mark := byte(sharedMark)
+	if r.progress.failsAlone.Load() {
+		mark = aloneMark
+	}
+
+	if f, err := disk.Create(r.marker, false); err == nil {
+		_, _ = f.WriteAt([]byte{mark}, 0)
+		_ = f.Close()
+	}
+}
+
+func (r *queueRunner) loadFailsAlone(disk vfs.FS) {
+	if r.tenantHash != "" {
+		mark, _ := atomicfile.Read(disk, r.marker) // an unreadable marker counts as empty
+		r.progress.failsAlone.Store(string(mark) != string(sharedMark))
 	}
 }

@@ -122,6 +122,7 @@ func (s *sideQueues) addRecovered(r *queueRunner) {
 	if r.role == tenantRole {
 		s.quota.tenantQueues.Add(1)
 	}
+	r.loadFailsAlone(s.disk)
 	s.startQueueLocked(r)
 }
 
@@ -184,6 +185,7 @@ func (s *sideQueues) ensureQueue(name string, maxTenants int32, create func() *q
 		return nil, err
 	}
 
+	r.storeFailsAlone(s.disk)
 	s.startQueueLocked(r)
 	return r, nil
 }

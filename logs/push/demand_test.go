@@ -1,7 +1,9 @@
 package push
 
 import (
+	"cmp"
 	"crypto/rand"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -80,25 +82,56 @@ func TestPauseForAFullQueueLosesNoLine(t *testing.T) {
 	f(503, 2, "a")
 }
 
-func TestBacklogOfOneTenantStallsNoOtherAfterARestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = smallQueue })
-		defer fx.close()
+func TestBacklogsOfTenantsStallNoOtherAfterARestart(t *testing.T) {
+	const hangs = 0
 
-		fx.SetFault(func(r *http.Request) int {
-			if r.Header.Get(headerTenant) == "bad" {
-				return http.StatusServiceUnavailable
+	f := func(status int, tenants ...string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 16 * smallQueue })
+			defer fx.close()
+
+			fx.SetFault(func(r *http.Request) int {
+				if r.Header.Get(headerTenant) == "good" {
+					return 0
+				}
+				if status == hangs {
+					_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice a closed connection
+					<-r.Context().Done()
+				}
+				return cmp.Or(status, http.StatusGatewayTimeout)
+			})
+
+			before := fx.readUnlessPaused(4*time.Minute, tenants...)
+			fx.stop()
+			fx.start()
+			synctest.Wait()
+
+			if after := fx.readUnlessPaused(time.Minute, tenants...); before < 2350 || after < 550 {
+				t.Errorf("%d, %q: %d of 2400 rounds were read, and %d of 600 after the restart", status, tenants, before, after)
 			}
-			return 0
 		})
+	}
 
-		fx.readUnlessPaused(time.Minute, "good", "bad")
+	for _, status := range []int{503, hangs} {
+		f(status, "good", "a")
+		f(status, "good", "a", "b")
+	}
+}
+
+func TestOutageOfAllTenantsPausesSourcesAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 4 * smallQueue })
+		defer fx.close()
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
+
+		fx.readUnlessPaused(time.Minute, "a", "b", "c")
 		fx.stop()
 		fx.start()
 		synctest.Wait()
 
-		if rounds := fx.readUnlessPaused(time.Minute, "good", "bad"); rounds < 550 {
-			t.Errorf("only %d of 600 rounds were read", rounds)
+		if rounds := fx.readUnlessPaused(time.Minute, "a", "b", "c"); rounds > 0 {
+			t.Errorf("%d rounds were read", rounds)
 		}
 	})
 }
