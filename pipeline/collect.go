@@ -23,12 +23,13 @@ type componentCollector struct {
 	register sync.Once
 
 	mu      sync.Mutex
-	members map[*registry]bool
-	sorted  []*registry // members; immutable, and nil after a change
+	added   int
+	members map[*registry]int // the order in which they were added
+	sorted  []*registry       // members; immutable, and nil after a change
 }
 
 func newComponentCollector(parent prometheus.Registerer) *componentCollector {
-	return &componentCollector{parent: parent, members: map[*registry]bool{}}
+	return &componentCollector{parent: parent, members: map[*registry]int{}}
 }
 
 // addRegistry includes the metrics of r.
@@ -37,7 +38,8 @@ func (c *componentCollector) addRegistry(r *registry) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.members[r] = true
+	c.added++
+	c.members[r] = c.added
 	c.sorted = nil
 }
 
@@ -49,15 +51,17 @@ func (c *componentCollector) removeRegistry(r *registry) {
 	c.sorted = nil
 }
 
-// listRegistries returns the members in the order of their labels.
+// listRegistries returns the members in the order of their labels. Of two with the same labels, the later one
+// is omitted until the component that it replaces has stopped.
 func (c *componentCollector) listRegistries() []*registry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if c.sorted == nil {
 		c.sorted = slices.SortedFunc(maps.Keys(c.members), func(a, b *registry) int {
-			return cmp.Or(strings.Compare(a.id, b.id), strings.Compare(a.path, b.path))
+			return cmp.Or(strings.Compare(a.id, b.id), strings.Compare(a.path, b.path), c.members[a]-c.members[b])
 		})
+		c.sorted = slices.CompactFunc(c.sorted, func(a, b *registry) bool { return a.id == b.id && a.path == b.path })
 	}
 	return c.sorted
 }

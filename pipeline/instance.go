@@ -52,6 +52,9 @@ type instance struct {
 	// hasSuccessor is true if a renamed component waits for its directory.
 	hasSuccessor atomic.Bool
 
+	// sharesID is true if it is built while another instance with its ID runs.
+	sharesID bool
+
 	// isUnconnected is true if it forwards to no component, and has never reached a writer.
 	isUnconnected atomic.Bool
 

@@ -196,7 +196,7 @@ func (p *Pipeline) loadLocked(s *stage) error {
 	p.metrics.evaluating.Set(1)
 	defer p.metrics.evaluating.Set(0)
 
-	s.stageRoot()
+	p.stageWithSuccessors(s)
 	if len(s.ds) == 0 {
 		p.commit(s)
 	}

@@ -17,10 +17,14 @@ func (p profiler) describe(n *node) rename.Profile {
 
 	profile = rename.DescribeBlock(n.Block)
 	for _, d := range n.dependencies {
-		receivesItems := d.inst != nil && d.Kind.Role.PassesItems() && d.Kind.Data != live.Targets
-		profile = profile.Include(p.describe(d), receivesItems)
+		profile = profile.Include(p.describe(d), d.receivesItems())
 	}
 
 	p[n] = profile
 	return profile
+}
+
+// receivesItems reports whether the dependants of n send data to it, instead of reading its exports.
+func (n *node) receivesItems() bool {
+	return n.inst != nil && n.Kind.Role.PassesItems() && n.Kind.Data != live.Targets
 }

@@ -24,6 +24,7 @@ import (
 // reach it through the componentCollector.
 type registry struct {
 	collector *componentCollector
+	checker   prometheus.Registerer // gets the descriptors
 	path, id  string
 	labels    prometheus.Labels
 	pairs     []*dto.LabelPair // labels, sorted; shared by all metrics
@@ -38,6 +39,7 @@ type registry struct {
 func newRegistry(collector *componentCollector, path, id string, log *slog.Logger) *registry {
 	r := &registry{
 		collector: collector,
+		checker:   collector.parent,
 		path:      path,
 		id:        id,
 		labels:    prometheus.Labels{pathLabel: path, idLabel: id},
@@ -63,7 +65,7 @@ func (r *registry) Register(c prometheus.Collector) error {
 	case key == "":
 		r.unchecked = append(r.unchecked, s)
 	default:
-		if err := r.collector.parent.Register(&placeholder{c, r.labels}); err != nil {
+		if err := r.checker.Register(&placeholder{c, r.labels}); err != nil {
 			return err
 		}
 		r.all[key] = s
@@ -86,7 +88,7 @@ func (r *registry) Unregister(c prometheus.Collector) bool {
 
 	delete(r.all, key)
 	r.list = nil
-	return r.collector.parent.Unregister(&placeholder{c, r.labels})
+	return r.checker.Unregister(&placeholder{c, r.labels})
 }
 
 // descriptorKey returns the set of descriptors of c as a string. Collectors cannot be compared
@@ -134,6 +136,6 @@ func (r *registry) clear() {
 	r.mu.Unlock()
 
 	for _, s := range all {
-		r.collector.parent.Unregister(&placeholder{s.Collector, r.labels})
+		r.checker.Unregister(&placeholder{s.Collector, r.labels})
 	}
 }

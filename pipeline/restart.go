@@ -50,8 +50,13 @@ func (i *instance) newGeneration() *generation {
 		}
 	})
 
+	r := newRegistry(i.host.collector, componentPath(i.id), localID(i.id), log)
+	if i.sharesID {
+		r.checker = prometheus.NewRegistry() // that of the process has the same descriptors
+	}
+
 	return &generation{
-		registry:   newRegistry(i.host.collector, componentPath(i.id), localID(i.id), log),
+		registry:   r,
 		supervisor: s,
 		ctx:        supervise.NewContext(ctx, s),
 	}

@@ -50,6 +50,7 @@ type stage struct {
 	nesting     nesting
 	built       []*instance // discarded if the load fails
 	updates     []stagedUpdate
+	replaced    map[string]bool // the IDs that get a new instance although they have a running one
 }
 
 // A stagedUpdate holds new arguments for the commit to apply.

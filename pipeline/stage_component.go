@@ -14,9 +14,10 @@ import (
 // stageComponent evaluates the arguments of a component, and builds it if it is new.
 func (s *stage) stageComponent(n *node) {
 	n.inst = s.store.findReusableInstance(n)
-	isNew := n.inst == nil
+	isNew := n.inst == nil || s.replaced[n.id]
 	if isNew {
 		n.inst = s.host.newInstance(n)
+		n.inst.sharesID = s.replaced[n.id]
 	}
 
 	args, unchanged, ds := s.evaluator.evaluateArguments(n)

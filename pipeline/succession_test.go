@@ -3,17 +3,22 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/deliver/account"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/rename"
 )
 
 // A storingInstance writes its value to its directory when it stops, and reports the one that it has found there.
@@ -23,28 +28,46 @@ type storingInstance struct {
 	found *sync.Map // by ID
 }
 
-func (s *storingInstance) Update(textValue) error { return errors.New("rejected") }
+func (s *storingInstance) Update(a textValue) error {
+	if a.Value == "3" {
+		return errors.New("rejected")
+	}
+
+	s.found.Store(s.env.ID, "updated "+s.value)
+	return nil
+}
+
+func (s *storingInstance) save() error {
+	return errors.Join(os.MkdirAll(s.env.Dir, 0o700), os.WriteFile(filepath.Join(s.env.Dir, "state"), []byte(s.value), 0o600))
+}
 
 func (s *storingInstance) Run(ctx context.Context) error {
 	content, _ := os.ReadFile(filepath.Join(s.env.Dir, "state"))
 	s.found.Store(s.env.ID, string(content))
+	if strings.HasPrefix(s.env.ID, "test.write") {
+		_ = s.save() // a writer stores its account at once
+	}
 
 	<-ctx.Done()
 	time.Sleep(time.Second)
 	s.found.Delete(s.env.ID)
-	return errors.Join(os.MkdirAll(s.env.Dir, 0o700), os.WriteFile(filepath.Join(s.env.Dir, "state"), []byte(s.value), 0o600))
+	return s.save()
 }
 
 // MatchStored treats the value of a writer as its tenant.
-func (s *storingInstance) MatchStored(string) account.Match {
-	if s.value == "foreign" {
-		return account.Foreign
+func (s *storingInstance) MatchStored(dir string) account.Match {
+	switch tenant, _ := os.ReadFile(filepath.Join(dir, "state")); {
+	case string(tenant) == s.value:
+		return account.Same
+	case s.value == "login":
+		return account.NewLogin
 	}
-	return account.Same
+	return account.Foreign
 }
 
 func newStoringConfig(dir string, found *sync.Map) Config {
 	build := func(env component.Env, a textValue) (component.Instance[textValue], error) {
+		env.Registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "items_total"}))
 		return &storingInstance{env, a.Value, found}, nil
 	}
 	return Config{Env: component.Env{Dir: dir}, Kinds: []component.Kind{
@@ -107,6 +130,66 @@ func TestDirectoryGoesToTheEvidentSuccessor(t *testing.T) {
 		map[string]string{"m.x/test.read.a": "2", "m.y/test.read.a": "1"})
 	f(loop("a", "red"), loop("x", "red"), map[string]string{"foreach.x/foreach_red_1/test.read.a": "1"})
 	f(loop("a", "red"), loop("a", "blue"), nil)
+	f(`test.write "a" { value = "1" }`, `test.write "x" { value = "login" }`, nil)
+
+	// Names are swapped, shifted, and taken over.
+	for _, kind := range []string{"test.read", "test.write"} {
+		block := func(label, value string) string { return strings.Replace(read(label, value), "test.read", kind, 1) }
+		before := block("x", "1") + block("y", "2")
+		f(before, block("y", "1")+block("x", "2"), map[string]string{kind + ".y": "1", kind + ".x": "2"})
+		f(before, block("y", "1")+block("z", "2"), map[string]string{kind + ".y": "1", kind + ".z": "2"})
+		f(before, block("y", "1"), map[string]string{kind + ".y": "1"})
+		f(block("x", "1"), block("x", "2")+block("z", "1"), map[string]string{kind + ".z": "1"})
+	}
+}
+
+func TestChangeWithoutAnotherClaimantIsAnUpdate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var found sync.Map
+		const format = "test.write \"x\" { value = %q }\ntest.write \"y\" { value = %q }"
+		p, stop := startPipeline(t, newStoringConfig(t.TempDir(), &found), fmt.Sprintf(format, "1", "2"))
+		synctest.Wait()
+
+		if err := p.Load(map[string][]byte{"a": fmt.Appendf(nil, format, "4", "5")}); err != nil {
+			t.Error(err)
+		}
+		expectFound(t, &found, map[string]string{"test.write.x": "updated 1", "test.write.y": "updated 2"})
+		_ = stop()
+	})
+}
+
+func TestStartCompletesASwapThatACrashHasInterrupted(t *testing.T) {
+	const format = "%[1]s \"x\" { value = %[2]q }\n%[1]s \"y\" { value = %[3]q }"
+
+	for _, kind := range []string{"test.read", "test.write"} {
+		x, y := kind+".x", kind+".y"
+		for done := 1; done <= 4; done++ {
+			synctest.Test(t, func(t *testing.T) {
+				var found sync.Map
+				cfg := newStoringConfig(t.TempDir(), &found)
+				_, stop := startPipeline(t, cfg, fmt.Sprintf(format, kind, "1", "2"))
+				synctest.Wait()
+				_ = stop()
+
+				r := rename.NewRegister(cfg.Env.Dir, nil)
+				steps := []func() error{
+					func() error { _, err := r.SetAside(x); return err },
+					func() error { _, err := r.SetAside(y); return err },
+					func() error { return r.Move(x+"_former", y) },
+					func() error { return r.Move(y+"_former", x) },
+				}
+				for _, step := range steps[:done] {
+					if err := step(); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				_, stop = startPipeline(t, cfg, fmt.Sprintf(format, kind, "2", "1"))
+				expectFound(t, &found, map[string]string{x: "2", y: "1"})
+				_ = stop()
+			})
+		}
+	}
 }
 
 func TestRolledBackRenameMovesNothing(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // match; 0 means that they do not.
 //
 // Two items are a pair if each matches the other better than any other remaining item. A tie leaves its
-// items without partners.
+// items without partners. A name may be in both lists.
 func Pair[T comparable](vanished, appeared []T, rate func(old, new T) int) (predecessors map[T]T) {
 	type link struct{ old, new T }
 	byRating := map[int][]link{}
@@ -25,22 +25,22 @@ func Pair[T comparable](vanished, appeared []T, rate func(old, new T) int) (pred
 	}
 
 	predecessors = map[T]T{}
-	isDecided := map[T]bool{}
+	isOldDecided, isNewDecided := map[T]bool{}, map[T]bool{}
 	for _, r := range slices.Backward(slices.Sorted(maps.Keys(byRating))) {
-		open := slices.DeleteFunc(byRating[r], func(l link) bool { return isDecided[l.old] || isDecided[l.new] })
+		open := slices.DeleteFunc(byRating[r], func(l link) bool { return isOldDecided[l.old] || isNewDecided[l.new] })
 
-		candidates := map[T]int{}
+		linksFrom, linksTo := map[T]int{}, map[T]int{}
 		for _, l := range open {
-			candidates[l.old]++
-			candidates[l.new]++
+			linksFrom[l.old]++
+			linksTo[l.new]++
 		}
 
 		for _, l := range open {
-			if candidates[l.old] == 1 && candidates[l.new] == 1 {
+			if linksFrom[l.old] == 1 && linksTo[l.new] == 1 {
 				predecessors[l.new] = l.old
 			}
-			isDecided[l.old] = true
-			isDecided[l.new] = true
+			isOldDecided[l.old] = true
+			isNewDecided[l.new] = true
 		}
 	}
 	return predecessors

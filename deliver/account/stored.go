@@ -8,6 +8,7 @@ type Stored struct {
 	Salt  string `json:"salt"`
 	Offer *Offer `json:"offer"`
 
+	IsNamed  bool     `json:"named,omitempty"`    // its key is a name, and not the hash of its URL
 	Siblings []string `json:"siblings,omitempty"` // the keys of the endpoints that got the same data
 	Former   string   `json:"former,omitempty"`   // the key that the queue has come from, until the settings have worked
 }
@@ -18,8 +19,9 @@ type Match int
 // The matches.
 const (
 	Foreign   Match = iota // the endpoint must not send the queue
+	NewLogin               // the stored credentials were rejected; the others may be those of another account
 	Unknown                // 0.6.0 has stored no Account
-	Corrected              // the settings differ only where the stored ones have proved wrong
+	Corrected              // the settings differ only in the URL, which has proved wrong
 	Same
 )
 
@@ -28,13 +30,18 @@ func (s Stored) Compare(a Account, node string) Match {
 	next := a.BuildOffer(node, s.Salt)
 	next.ConfiguredAt = time.Now()
 
-	strict := Offer{Digests: s.Offer.Digests}
-	failing := Offer{Digests: s.Offer.Digests, Fault: s.Offer.Fault, IsStopping: true}
+	permits := func(f Fault) bool {
+		failing := Offer{Digests: s.Offer.Digests, Fault: f, IsStopping: true}
+		return len(failing.ListConflicts(next)) == 0
+	}
+
 	switch {
-	case len(strict.ListConflicts(next)) == 0:
+	case permits(NoFault):
 		return Same
-	case len(failing.ListConflicts(next)) == 0:
+	case !permits(s.Offer.Fault):
+		return Foreign
+	case permits(UnknownPath): // which permits only another URL
 		return Corrected
 	}
-	return Foreign
+	return NewLogin
 }

@@ -40,6 +40,7 @@ type Endpoint struct {
 	sets   []*queueSet // the first one, and that of Protocol.Tenants
 
 	isRunning atomic.Bool // its Set has started it, and it has not closed all queues
+	ownsKey   bool        // its key has no queues of another endpoint; guarded by Set.closedQueues
 
 	siblings     atomic.Pointer[[]string] // see account.Stored
 	salt         string

@@ -2,10 +2,15 @@ package writer
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,18 +24,27 @@ import (
 
 // startOnDisk runs a Set on the real disk, because vfs.Mem cannot rename directories.
 func (f *fleet) startOnDisk(dir string, name *string, url string) *node {
+	return f.startEndpoints(Config{Dir: dir, FS: vfs.OS()}, func(string) string { return *name }, testConfig{url: url})
+}
+
+// startEndpoints runs a Set whose endpoints have the names that nameOf returns for their URLs.
+func (f *fleet) startEndpoints(cfg Config, nameOf func(url string) string, configs ...testConfig) *node {
 	n := &node{name: "a"}
 	settingsOf := func(c testConfig) Settings {
 		return Settings{
-			Place:    deliver.Place{Name: *name, URL: c.url},
+			Place:    deliver.Place{Name: nameOf(c.url), URL: c.url},
 			HTTP:     &httpsend.Config{URL: c.url},
 			Account:  account.DescribeURL("url", c.url),
 			Delivery: deliver.Settings{Capacity: 100, MaxItems: 20, MinBackoff: time.Second, MaxBackoff: time.Second},
 		}
 	}
-	n.Set = NewSet(Config{Dir: dir, FS: vfs.OS(), Items: "samples", Drain: time.Second}, settingsOf,
+	cfg.Items = "samples"
+	cfg.Drain = time.Second
+	n.Set = NewSet(cfg, settingsOf,
 		func(e *Endpoint, _ testConfig) *testSignal { return &testSignal{Endpoint: e, fleet: f, node: n} })
-	n.configure(f.t, testConfig{url: url})
+	if err := n.Update(configs); err != nil {
+		f.t.Fatal(err)
+	}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -167,6 +181,88 @@ func TestQueueFollowsOnlyARenameOrACorrection(t *testing.T) {
 	check(unavailable, 1, [2]string{"", "http://a/x"}, [2]string{"", "http://a/y"})
 	check(notFound, 0, [2]string{"", "http://a/x"}, [2]string{"", "http://a/y"})
 	check(notFound, 1, [2]string{"", "http://a/x?tenant=x"}, [2]string{"", "http://a/y?tenant=y"})
+
+	denied := deliver.Answer{Outcome: deliver.Barred, Text: "401", Failure: condition.Failure{Status: 401}}
+	check(denied, 0, [2]string{"", "http://a?token=1"}, [2]string{"", "http://a?token=2"})
+	check(denied, 1, [2]string{"old", "http://a?token=1"}, [2]string{"new", "http://a?token=2"})
+	check(notFound, 0, [2]string{"old", "http://a/x?token=1"}, [2]string{"new", "http://a/y?token=1"})
+}
+
+// A failingRenames is a disk on which only a number of directories can be renamed, as before a crash.
+type failingRenames struct {
+	vfs.FS
+	left atomic.Int64
+}
+
+func (d *failingRenames) Rename(from, to string) error {
+	if info, err := os.Stat(from); err == nil && info.IsDir() && d.left.Add(-1) < 0 {
+		return errors.New("crashed")
+	}
+	return d.FS.Rename(from, to)
+}
+
+func TestQueueStaysWithItsTenantWhenNamesAreReassigned(t *testing.T) {
+	const reloads = -1
+
+	// The endpoints x and y have a sample for the tenants a and b. after has the new name for each tenant.
+	check := func(after map[string]string, renames int, want string) {
+		t.Helper()
+		runFleet(t, func(t *testing.T, f *fleet) {
+			const prefix = "http://receiver?tenant="
+			names := map[string]string{"a": "x", "b": "y"}
+			nameOf := func(url string) string { return names[strings.TrimPrefix(url, prefix)] }
+			listConfigs := func() (list []testConfig) {
+				for _, tenant := range slices.Sorted(maps.Keys(names)) {
+					list = append(list, testConfig{url: prefix + tenant})
+				}
+				return list
+			}
+
+			cfg := Config{Dir: t.TempDir(), FS: vfs.OS()}
+			f.storeSample(path.Join(cfg.Dir, "x"), "a/1")
+			f.storeSample(path.Join(cfg.Dir, "y"), "b/1")
+			f.startOutage()
+			n := f.startEndpoints(cfg, nameOf, listConfigs()...)
+
+			names = after
+			if renames != reloads {
+				n.stop()
+				disk := &failingRenames{FS: vfs.OS()}
+				disk.left.Store(int64(renames))
+				if renames < 2 { // later crashes are those of an ordinary rename
+					f.startEndpoints(Config{Dir: cfg.Dir, FS: disk}, nameOf, listConfigs()...).stop()
+				}
+				n = f.startEndpoints(cfg, nameOf, listConfigs()...)
+			} else if err := n.Update(listConfigs()); err != nil {
+				t.Fatal(err)
+			}
+			f.wait(5 * time.Second)
+
+			sent := map[string]bool{}
+			f.setFault(func(_, url, tenant string) deliver.Answer {
+				if tenant != "" {
+					sent[tenant+">"+strings.TrimPrefix(url, prefix)] = true
+				}
+				return deliver.Answer{Outcome: deliver.Taken}
+			})
+			f.wait(time.Minute)
+			n.stop()
+
+			if got := strings.Join(slices.Sorted(maps.Keys(sent)), " "); got != want {
+				t.Errorf("%v, %d renames: got %q; want %q", after, renames, got, want)
+			}
+		})
+	}
+
+	for _, renames := range []int{reloads, 1, 2} {
+		check(map[string]string{"a": "y", "b": "x"}, renames, "a>a b>b")
+	}
+	for _, renames := range []int{reloads, 2} {
+		check(map[string]string{"a": "y", "b": "z"}, renames, "a>a b>b")
+		check(map[string]string{"a": "y"}, renames, "a>a")
+		check(map[string]string{"c": "x", "a": "z"}, renames, "a>a")
+		check(map[string]string{"a": "x", "c": "y"}, renames, "a>a b>c") // a correction
+	}
 }
 
 // A rollback also returns to the previous settings before the new ones have shown a fault.

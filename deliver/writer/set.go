@@ -94,16 +94,29 @@ func NewSet[C any, H Handler[C]](cfg Config, settingsOf func(C) Settings, newHan
 // Handlers returns the handlers in the order of the configuration.
 func (s *Set[C, H]) Handlers() []H { return s.handlers.Load() }
 
-// Update replaces the endpoints. An endpoint with a known key keeps running with its queues. A
-// removed endpoint is drained, unless a new one inherits its queues. On error, s is unchanged.
+// Update replaces the endpoints. An endpoint with a known key keeps running with its queues, unless the
+// key is reassigned. A removed endpoint is drained, unless a new one inherits its queues. On error, s is unchanged.
 func (s *Set[C, H]) Update(configs []C) error {
+	s.closedQueues.Lock()
+	defer s.closedQueues.Unlock()
+
+	accounts := map[string]account.Account{}
+	for _, c := range configs {
+		settings := s.settingsOf(c)
+		accounts[settings.Place.Key()] = settings.Account
+	}
+
 	old := s.endpoints.Load()
+	var reassigned map[string]string
+	if len(old) > 0 {
+		reassigned = s.findReassigned(accounts)
+	}
 
 	// The steps that can fail precede all changes.
 	changes := make([]endpointChange, len(configs))
 	for i, c := range configs {
 		var err error
-		changes[i], err = s.prepareChange(c, old)
+		changes[i], err = s.prepareChange(c, old, reassigned)
 		if err != nil {
 			return err
 		}
@@ -153,9 +166,9 @@ type endpointChange struct {
 
 // prepareChange returns the change for c. It keeps the client of an endpoint in old whose HTTP
 // settings are the same.
-func (s *Set[C, H]) prepareChange(c C, old []*Endpoint) (endpointChange, error) {
+func (s *Set[C, H]) prepareChange(c C, old []*Endpoint, reassigned map[string]string) (endpointChange, error) {
 	settings := s.settingsOf(c)
-	k := slices.IndexFunc(old, func(e *Endpoint) bool { return e.key == settings.Place.Key() })
+	k := slices.IndexFunc(old, func(e *Endpoint) bool { return e.key == settings.Place.Key() && reassigned[e.key] == "" })
 	if k >= 0 && reflect.DeepEqual(old[k].settings.Load().HTTP, settings.HTTP) {
 		return endpointChange{settings: settings, client: old[k].Client(), previous: k}, nil
 	}
@@ -217,12 +230,16 @@ func (s *Set[C, H]) Run(ctx context.Context) error {
 	deliver.Keep(ctx, s.endpoints, func(endpointCtx context.Context, e *Endpoint) {
 		e.isRunning.Store(true)
 		defer e.isRunning.Store(false)
-		s.inheritQueues(endpointCtx, e)
 
-		history := supervise.NewGroup(ctx)
-		history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
-		e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
-		history.Wait()
+		if s.inheritQueues(endpointCtx, e) {
+			history := supervise.NewGroup(ctx)
+			history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
+			e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
+			history.Wait()
+		} else {
+			e.stopIntake()
+			e.closeClient()
+		}
 		final := e.Status(time.Now())
 
 		s.mu.Lock()

@@ -34,7 +34,12 @@ func (e *Endpoint) keepAccount(ctx context.Context) {
 // saveAccount writes the accountFile if it has changed. Calls must not be concurrent.
 func (e *Endpoint) saveAccount() {
 	s := e.settings.Load()
-	stored := account.Stored{Salt: e.salt, Offer: s.Account.BuildOffer(e.cfg.Cluster.getSelf(), e.salt), Former: e.former}
+	stored := account.Stored{
+		Salt:    e.salt,
+		Offer:   s.Account.BuildOffer(e.cfg.Cluster.getSelf(), e.salt),
+		IsNamed: s.Place.Name != "",
+		Former:  e.former,
+	}
 	if siblings := e.siblings.Load(); siblings != nil {
 		stored.Siblings = *siblings
 	}

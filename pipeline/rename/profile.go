@@ -73,14 +73,10 @@ func (p Profile) computeOverlap(other Profile) int {
 	return 100 * shared / total
 }
 
-// MayReplace reports whether two IDs have the same component type, and belong to the same items of foreach
-// blocks. An item that replaces another is not a rename: it may be another pod or team.
-func MayReplace(from, to string) bool {
-	listItems := func(id string) []string {
-		return slices.DeleteFunc(strings.Split(id, "/"), func(part string) bool { return !strings.HasPrefix(part, "foreach_") })
-	}
-	return findType(from) == findType(to) && slices.Equal(listItems(from), listItems(to))
+// FindFamily returns a value that two IDs share if one may replace the other: they have the same component type,
+// and belong to the same items of foreach blocks. An item that replaces another may be another pod or team.
+func FindFamily(id string) string {
+	items := slices.DeleteFunc(strings.Split(id, "/"), func(part string) bool { return !strings.HasPrefix(part, "foreach_") })
+	componentType := strings.TrimSuffix(path.Base(id), path.Ext(id))
+	return path.Join(append(items, componentType)...)
 }
-
-// findType returns the component type in an ID.
-func findType(id string) string { return strings.TrimSuffix(path.Base(id), path.Ext(id)) }

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -38,8 +39,8 @@ func (e entry) isExpired(now time.Time) bool {
 	return !e.VanishedAt.IsZero() && now.Sub(e.VanishedAt) > maxAbsence
 }
 
-// A Register lists the components that have a directory below a storage path. Only Move may be called
-// concurrently.
+// A Register lists the components that have a directory below a storage path. Only calls of Move may be
+// concurrent.
 type Register struct {
 	root       string // empty: nothing is stored
 	listOnDisk func() []string
@@ -91,22 +92,59 @@ func (r *Register) ListCandidates() []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return r.entries[id].isExpired(time.Now()) })
 }
 
-// Rate returns how well a new component with the Profile p matches a candidate: see succession.Pair.
+// FindProfile returns the Profile that a component had. It is zero for the directories of 0.6.0.
+func (r *Register) FindProfile(id string) Profile { return r.loadEntries()[id].Profile }
+
+// Rate returns how well a component with the Profile p matches a candidate: see succession.Pair. The two IDs are
+// equal for a component that has changed under its name.
 func (r *Register) Rate(from, to string, p Profile, m account.Match) int {
-	if m == account.Foreign {
+	// A component keeps its data through any change, unless there is positive evidence for another.
+	keepsName := from == to
+	if keepsName {
+		m = max(m, account.Unknown)
+	}
+	if m < account.Unknown {
 		return 0
 	}
 
 	// Each criterion only decides the ties of those before it.
-	old := r.entries[from].Profile
-	rating := int(m)*101 + old.computeOverlap(p)
-	for _, isEqual := range []bool{old.Whole == p.Whole, path.Base(from) == path.Base(to), path.Dir(from) == path.Dir(to)} {
+	rating := int(m)
+	addCriterion := func(isMet bool) {
 		rating *= 2
-		if isEqual {
+		if isMet {
 			rating++
 		}
 	}
+
+	old := r.entries[from].Profile
+	addCriterion(keepsName)
+	rating = rating*101 + old.computeOverlap(p)
+	addCriterion(old.Whole == p.Whole)
+	addCriterion(path.Base(from) == path.Base(to))
+	addCriterion(path.Dir(from) == path.Dir(to))
 	return rating
+}
+
+// SetAside frees the directory of a component that has stopped, because its ID now names another one. It returns
+// the ID that has the files from now on, and that counts as vanished.
+func (r *Register) SetAside(id string) (string, error) {
+	free := id + "_former"
+	for n := 2; r.HasFiles(free); n++ {
+		free = fmt.Sprintf("%s_former%d", id, n)
+	}
+
+	// After a crash, each directory must have the entry that describes its files. The entries are less important
+	// than the move, and Save reports a failing disk.
+	p := r.FindProfile(id)
+	r.entries[free] = entry{Profile: p}
+	_ = r.write()
+	if err := r.Move(id, free); err != nil {
+		return "", err
+	}
+
+	delete(r.entries, id)
+	_ = r.write()
+	return free, nil
 }
 
 // Move gives the directory of a component that has stopped to its successor, which has not started.
@@ -144,7 +182,10 @@ func (r *Register) Save(running map[string]Profile, isComplete bool, now time.Ti
 	for id, p := range running {
 		r.entries[id] = entry{Profile: p}
 	}
+	return r.write()
+}
 
+func (r *Register) write() error {
 	content, _ := json.Marshal(r.entries) // numbers and times cannot fail
 	if bytes.Equal(content, r.saved) {
 		return nil
