@@ -121,6 +121,8 @@ func TestDirectoryGoesToTheEvidentSuccessor(t *testing.T) {
 
 	f(read("a", "1"), read("x", "2"), map[string]string{"test.read.x": "1"})
 	f(read("a", "1")+read("b", "2"), read("x", "2")+read("y", "1"), map[string]string{"test.read.x": "2", "test.read.y": "1"})
+	f(read("a", "/a.log")+read("b", "/b.log"), read("x", "/b*.log")+read("y", "/a*.log"),
+		map[string]string{"test.read.x": "/b.log", "test.read.y": "/a.log"})
 	f(read("a", "1"), read("x", "1")+read("y", "1"), nil)
 	f(read("a", "1"), `test.write "x" { value = "1" }`, nil)
 	f(`test.write "a" { value = "1" }`, `test.write "x" { value = "1" }`, map[string]string{"test.write.x": "1"})

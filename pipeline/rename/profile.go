@@ -3,6 +3,7 @@ package rename
 import (
 	"hash/crc32"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ type Profile struct {
 }
 
 // maxInputs bounds the size of the register. The smallest hashes are a fair sample of a longer list.
-const maxInputs = 64
+const maxInputs = 128
 
 // DescribeBlock returns the Profile of a block by itself.
 func DescribeBlock(block *ast.BlockStmt) Profile {
@@ -37,11 +38,24 @@ type literalHashes []uint32
 
 // Visit implements ast.Visitor.
 func (l *literalHashes) Visit(n ast.Node) ast.Visitor {
-	if literal, ok := n.(*ast.LiteralExpr); ok {
-		*l = append(*l, crc32.ChecksumIEEE([]byte(literal.Value)))
+	literal, ok := n.(*ast.LiteralExpr)
+	if !ok {
+		return l
+	}
+
+	// The words of a path count too, so that "/log/a*.log" is closer to "/log/a.log" than to "/log/b.log".
+	texts := []string{literal.Value}
+	if strings.ContainsAny(literal.Value, `/\`) {
+		texts = append(texts, word.FindAllString(literal.Value, -1)...)
+	}
+
+	for _, text := range texts {
+		*l = append(*l, crc32.ChecksumIEEE([]byte(text)))
 	}
 	return l
 }
+
+var word = regexp.MustCompile(`[\pL\pN]+`)
 
 // Include returns p with the Profile of a block that it refers to.
 func (p Profile) Include(other Profile, isReceiver bool) Profile {
