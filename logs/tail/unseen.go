@@ -28,6 +28,12 @@ func isRotationOf(from, path string) bool {
 	return name == base || rotationSuffix.MatchString(suffix)
 }
 
+// FindRotatedLog returns the path of the log if path has the name of an uncompressed rotated file.
+func FindRotatedLog(path string) (log string, ok bool) {
+	log = trimRotation(path)
+	return log, log != path && trimCompression(path) == path && isRotationOf(log, path)
+}
+
 // A rotatedFile describes a file that may have been a part of a log.
 type rotatedFile struct {
 	path         string

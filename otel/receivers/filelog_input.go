@@ -33,11 +33,12 @@ func (c *fileInputConfig) Build(set component.TelemetrySettings) (operator.Opera
 
 	fromBeginning := c.Config
 	fromBeginning.StartAt = "beginning"
+	rotated := newRotatedFiles(&fromBeginning.Config, c.storage)
 	library, err := fromBeginning.Build(set)
 	if err != nil {
 		return nil, err
 	}
-	return &fileInput{Operator: library, cfg: c, settings: set}, nil
+	return &fileInput{Operator: library, cfg: c, settings: set, rotated: rotated}, nil
 }
 
 // A fileInput is the library's input with an operatorStorage, and a fileOutput in front of its output.
@@ -48,6 +49,7 @@ type fileInput struct {
 	operator.Operator
 	cfg      *fileInputConfig
 	settings component.TelemetrySettings
+	rotated  *rotatedFiles
 	output   fileOutput
 }
 
@@ -58,6 +60,7 @@ func (in *fileInput) SetOutputs(all []operator.Operator) error {
 	}
 
 	in.output.Operator = in.Outputs()[0]
+	in.output.rotated = in.rotated
 	return in.Operator.SetOutputs([]operator.Operator{&in.output})
 }
 
@@ -72,6 +75,10 @@ func (in *fileInput) Start(mirror operator.Persister) error {
 		return err
 	}
 
+	if err := in.rotated.start(offsets); err != nil {
+		in.Logger().Error(instrument.SaveFailed, zap.Error(err))
+	}
+
 	_, isLost := s.positions.findLoss()
 	if offsets == nil && !isLost && in.cfg.StartAt == "end" {
 		if offsets, err = in.findEnds(); err != nil {
@@ -82,11 +89,11 @@ func (in *fileInput) Start(mirror operator.Persister) error {
 		}
 	}
 
-	if err = in.Operator.Start(s); err != nil {
+	if err = in.Operator.Start(in.rotated); err != nil {
 		// The library cannot decode the offsets of the mirror, which has no checksums.
 		in.Logger().Warn("the offsets in storage are damaged, and are replaced", zap.Error(err))
 		_ = s.Set(ctx, offsetsKey, s.positions.get(offsetsKey)) // each poll reports a failing disk
-		return in.Operator.Start(s)
+		return in.Operator.Start(in.rotated)
 	}
 	return nil
 }
@@ -130,6 +137,7 @@ func (c firstCheckpoint) Batch(_ context.Context, ops ...*storage.Operation) err
 // Stop implements operator.Operator.
 func (in *fileInput) Stop() error {
 	in.output.close()
+	in.rotated.stop()
 	return in.Operator.Stop()
 }
 
@@ -137,6 +145,7 @@ func (in *fileInput) Stop() error {
 // again if it is stopped during that batch, even if the batch has been accepted.
 type fileOutput struct {
 	operator.Operator
+	rotated *rotatedFiles
 
 	mu       sync.Mutex
 	batches  int           // in progress
@@ -155,6 +164,10 @@ func (o *fileOutput) ProcessBatch(ctx context.Context, entries []*entry.Entry) e
 	}
 
 	defer o.endBatch()
+
+	for _, e := range entries {
+		o.rotated.restoreName(e)
+	}
 	return o.Operator.ProcessBatch(ctx, entries)
 }
 
