@@ -146,6 +146,84 @@ func TestFileLogReadsRejectedLinesAfterARestart(t *testing.T) {
 	sink.awaitOnce(t, "rejected")
 }
 
+// rotateLog renames each of name, name.1 and so on to the next index.
+func rotateLog(t *testing.T, name string) {
+	for i := 8; i > 0; i-- {
+		_ = os.Rename(fmt.Sprint(name, ".", i), fmt.Sprint(name, ".", i+1)) // most do not exist
+	}
+	if err := os.Rename(name, name+".1"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFileLogReadsFilesThatAreRotatedDuringAStop(t *testing.T) {
+	dir, logs := t.TempDir(), t.TempDir()
+	name, excluded := logs+"/a,{b}.log", logs+"/secret.log"
+	appendLines(t, name+".1", "rotated before the first start")
+	appendLines(t, name, "first")
+
+	config := formatFileLog("x", logs, fmt.Sprintf(`start_at = "beginning"
+		exclude   = [%q]
+		operators = [{type = "add", field = "body", value = "EXPR(attributes['log.file.name'] + ' ' + body)"}]`, excluded))
+	sink := &lineSink{}
+	want := []string{"a,{b}.log first"}
+
+	for start := range 3 {
+		n := startReader(t, dir, config, sink)
+		sink.awaitOnce(t, want...)
+		n.stop()
+		sink.awaitOnce(t, want...)
+
+		for rotation := range 2 {
+			line := fmt.Sprint("line ", start, rotation)
+			want = append(want, "a,{b}.log "+line)
+			appendLines(t, name, line)
+			rotateLog(t, name)
+
+			appendLines(t, excluded, "secret "+line)
+			rotateLog(t, excluded)
+		}
+	}
+}
+
+func TestFileLogReadsFilesThatAreRotatedWhileItWaits(t *testing.T) {
+	logs, sink := t.TempDir(), &lineSink{}
+	n := startReader(t, t.TempDir(), formatFileLog("x", logs, ""), sink)
+
+	sink.rejections.Store(1 << 30)
+	appendLines(t, logs+"/a.log", "rejected")
+	n.awaitHealth("otelcol.receiver.filelog.x", kinds.Unhealthy, "the disk is full")
+	for _, line := range []string{"one", "two", "three"} {
+		rotateLog(t, logs+"/a.log")
+		appendLines(t, logs+"/a.log", line)
+	}
+
+	sink.rejections.Store(0)
+	sink.awaitOnce(t, "rejected", "one", "two", "three")
+}
+
+func TestOperatorsApplyTheOffsetInAZoneName(t *testing.T) {
+	f := func(line, operator string) {
+		t.Run("", func(t *testing.T) { // the name is a part of the pattern
+			logs, b := t.TempDir(), newBackend(t)
+			appendLines(t, logs+"/a.log", line)
+			startNode(t, t.TempDir(), b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.filelog "x" {
+				include       = ["%s/a.log"]
+				start_at      = "beginning"
+				poll_interval = "10ms"
+				operators     = [%s]
+				output { logs = OUT }
+			}`, logs, operator)))
+			b.awaitTexts(`"timeUnixNano":"3600000000000"`)
+		})
+	}
+
+	f("1970-01-01 04:00 GMT+3", `{type = "time_parser", parse_from = "body", layout = "%Y-%m-%d %H:%M %Z"}`)
+	f("1970-01-01 04:00 +0300 GMT+3", `{type = "time_parser", parse_from = "body", layout = "%Y-%m-%d %H:%M %z %Z"}`)
+	f(`{"t": "1969-12-31 20:00 GMT-5"}`,
+		`{type = "json_parser", timestamp = {parse_from = "attributes.t", layout_type = "gotime", layout = "2006-01-02 15:04 MST"}}`)
+}
+
 func TestFileLogSurvivesTheLossOfItsStorage(t *testing.T) {
 	const storage = "storage = otelcol.storage.file.x.handler"
 	dir, logs := t.TempDir(), t.TempDir()

@@ -30,6 +30,10 @@ func TestStatementsKeepTheirMeaning(t *testing.T) {
 	f("span", `set(resource.attributes["host.id"], Int(name))`, host)
 	f("span", `set(attributes["n"], Int(attributes["card"]))`, `{"key":"n","value":{"intValue":"4111"}}`)
 	f("resource", `set(attributes["text"], Base64Decode("aGk="))`, attributeJSON("text", "hi"))
+
+	const hourAfterEpoch = `{"key":"t","value":{"intValue":"3600"}}`
+	f("span", `set(attributes["t"], UnixSeconds(Time("1970-01-01 04:00 GMT+3", "%Y-%m-%d %H:%M %Z")))`, hourAfterEpoch)
+	f("span", `set(attributes["t"], UnixSeconds(Time("1970-01-01 04:00 +0300 GMT+3", "%Y-%m-%d %H:%M %z %Z")))`, hourAfterEpoch)
 }
 
 func TestConditionsKeepTheirMeaning(t *testing.T) {

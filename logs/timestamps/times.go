@@ -26,7 +26,7 @@ type Format struct {
 	yearless bool           // the layout has a date, but no year
 	dateless bool           // the layout has neither
 
-	namesZone bool // see hasOnlyZoneName
+	namesZone bool // see HasOnlyZoneName
 }
 
 // layouts holds the named layouts. They use the configured location only for the name of a zone.
@@ -75,7 +75,7 @@ func NewFormat(format, location string) (*Format, error) {
 	}
 
 	f.layout = cmp.Or(layouts[format], format)
-	f.namesZone = hasOnlyZoneName(f.layout)
+	f.namesZone = HasOnlyZoneName(f.layout)
 	if layouts[format] != "" && !f.namesZone {
 		f.location = nil
 	}

@@ -1,6 +1,7 @@
 package timestamps
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -20,10 +21,24 @@ func ZoneOffsets(name string) []time.Duration {
 	return []time.Duration{time.Duration(hours) * time.Hour}
 }
 
-// hasOnlyZoneName reports whether a layout has the name of a zone, but not its offset.
-func hasOnlyZoneName(layout string) bool {
-	hasOffset := strings.Contains(layout, "-07") || strings.Contains(layout, "Z07")
-	return strings.Contains(layout, "MST") && !hasOffset
+// HasOnlyZoneName reports whether a layout of Go or strptime has the name of a zone, but not its offset.
+func HasOnlyZoneName(layout string) bool {
+	hasOffset := strings.Contains(layout, "-07") || strings.Contains(layout, "Z07") || strptimeOffset.MatchString(layout)
+	hasName := strings.Contains(layout, "MST") || strings.Contains(layout, "%Z")
+	return hasName && !hasOffset
+}
+
+// strptimeOffset matches the directives for an offset in the Collector's dialect.
+var strptimeOffset = regexp.MustCompile(`%[zwijk]`)
+
+// ApplyGMTOffset corrects a time that package time has parsed with a layout that has only the name of a zone.
+// It reads a time in a zone such as GMT+3 as UTC, although it gives the result the right zone.
+func ApplyGMTOffset(t time.Time) time.Time {
+	name, seconds := t.Zone()
+	if !strings.HasPrefix(name, "GMT") {
+		return t
+	}
+	return t.Add(-time.Duration(seconds) * time.Second)
 }
 
 // NamesZone reports whether times of this format give their zone only by name.

@@ -67,7 +67,7 @@ type linePipeline struct {
 	input inputConfig
 }
 
-func (p linePipeline) BaseConfig(component.Config) adapter.BaseConfig { return p.base }
+func (p linePipeline) BaseConfig(component.Config) adapter.BaseConfig { return addZoneOperator(p.base) }
 func (p linePipeline) InputConfig(component.Config) operator.Config {
 	return operator.NewConfig(&p.input)
 }

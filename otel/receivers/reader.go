@@ -134,7 +134,10 @@ type readerPipeline struct {
 	scope string
 }
 
-func (p readerPipeline) BaseConfig(component.Config) adapter.BaseConfig { return p.base }
+func (p readerPipeline) BaseConfig(component.Config) adapter.BaseConfig {
+	return addZoneOperator(p.base)
+}
+
 func (p readerPipeline) InputConfig(component.Config) operator.Config {
 	return operator.NewConfig(p.input)
 }
