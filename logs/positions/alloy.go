@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
+	"regexp"
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
@@ -46,7 +48,8 @@ func (k *alloyKey) UnmarshalYAML(unmarshal func(any) error) error {
 
 type alloyFile struct{ Positions map[alloyKey]string }
 
-// ReadAlloy returns the entries of a file, in no order. A missing file gives fs.ErrNotExist.
+// ReadAlloy returns the entries of a file, in no order. A missing file gives fs.ErrNotExist. A damaged
+// one gives an error, and the entries that are intact.
 func ReadAlloy(disk vfs.FS, name string) ([]AlloyEntry, error) {
 	text, err := atomicfile.Read(disk, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -57,15 +60,30 @@ func ReadAlloy(disk vfs.FS, name string) ([]AlloyEntry, error) {
 	}
 
 	var file alloyFile
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		return nil, err
+	if err = yaml.Unmarshal(text, &file); err != nil {
+		file = decodeIntactEntries(text)
 	}
 
 	var entries []AlloyEntry
 	for key, value := range file.Positions {
 		entries = append(entries, AlloyEntry{key.Path, key.Labels, value})
 	}
-	return entries, nil
+	return entries, err
+}
+
+// alloyEntryText matches an entry in either format. Its value must be quoted, which shows that it is complete.
+var alloyEntryText = regexp.MustCompile(`(?m)^  (\? .*\n(    .*\n)*  |[^ ?:].*): ["'].*["']$`)
+
+// decodeIntactEntries decodes each entry of a damaged file on its own.
+func decodeIntactEntries(text []byte) alloyFile {
+	file := alloyFile{Positions: map[alloyKey]string{}}
+	for _, entry := range alloyEntryText.FindAll(text, -1) {
+		var intact map[alloyKey]string
+		if yaml.Unmarshal(entry, &intact) == nil {
+			maps.Copy(file.Positions, intact)
+		}
+	}
+	return file
 }
 
 // WriteAlloy writes entries in Alloy's format.

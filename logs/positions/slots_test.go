@@ -150,6 +150,29 @@ func TestPositionsAreInheritedOnce(t *testing.T) {
 	}
 }
 
+func TestDamageCostsOnlyTheDamagedPositionsOfAlloy(t *testing.T) {
+	f := func(text string) {
+		t.Helper()
+		disk := vfs.NewMem()
+		writeFile(t, disk, AlloyName, text)
+		entries, err := ReadAlloy(disk, AlloyName)
+
+		got := map[string]string{}
+		for _, e := range entries {
+			got[e.Path] = e.Value
+		}
+		if err == nil || fmt.Sprint(got) != "map[/a:1 /c:3]" {
+			t.Errorf("%q: got %v, %v", text, got, err)
+		}
+	}
+
+	const a, c = "  ? path: /a\n    labels: '{}'\n  : \"1\"\n", "  ? path: /c\n    labels: '{}'\n  : \"3\"\n"
+	f("positions:\n" + a + "  ? path: /b\x00\n    labels: '{}'\n  : \"2\"\n" + c)
+	f("positions:\n" + a + "  ? path: /b\n    labels: '{\n" + c)
+	f("positions:\n" + a + c + "  ? path: /b\n    labels: '{}'\n  : \"2")
+	f("posit\xffons:\n  /a: \"1\"\n  /b: \"2\n  /c: \"3\"\n")
+}
+
 func TestPositionsOfAlloy(t *testing.T) {
 	f := func(text, want, wantErr string) {
 		t.Helper()
