@@ -14,15 +14,17 @@ import (
 	"github.com/divvy-collector/divvy/components/prometheus"
 	"github.com/divvy-collector/divvy/components/pyroscope"
 	"github.com/divvy-collector/divvy/components/remote"
+	"github.com/divvy-collector/divvy/logs/tail"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // All returns every component type, sorted by name.
 func All() []component.Kind {
+	tailers := &tail.PositionGroup{}
 	return slices.Concat(platforms.Kinds(), []component.Kind{
 		faro.Receiver(),
 		local.File(),
-		local.FileMatch(),
+		local.FileMatch(tailers),
 		loki.Echo(),
 		loki.Enrich(),
 		loki.Process(),
@@ -33,7 +35,7 @@ func All() []component.Kind {
 		loki.SourceFirehose(),
 		extra.SourceEventHubs(),
 		extra.SourceDocker(),
-		loki.SourceFile(),
+		loki.SourceFile(tailers),
 		loki.SourceGELF(),
 		loki.SourceHeroku(),
 		loki.SourceJournal(),

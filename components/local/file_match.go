@@ -13,15 +13,20 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs/filematch"
+	"github.com/divvy-collector/divvy/logs/tail"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// FileMatch returns the component type local.file_match.
-func FileMatch() component.Kind {
-	return component.Of[fileMatchArguments, adapter.TargetsExport]("local.file_match", newFileMatch).
+// FileMatch returns the component type local.file_match. It lists an old file that one of tailers must finish.
+func FileMatch(tailers *tail.PositionGroup) component.Kind {
+	build := func(env component.Env, a fileMatchArguments) (component.Instance[fileMatchArguments], error) {
+		return newFileMatch(env, a, tailers)
+	}
+
+	return component.Of[fileMatchArguments, adapter.TargetsExport]("local.file_match", build).
 		As(accounting.RoleDiscovery, component.OnlyReads).Shows(live.Targets)
 }
 
@@ -46,26 +51,28 @@ func (a *fileMatchArguments) SetToDefault() {
 
 // Validate returns all argument errors, joined.
 func (a *fileMatchArguments) Validate() error {
-	return errors.Join(adapter.CheckPositive("sync_period", a.SyncPeriod), a.buildConfig("").Validate())
+	return errors.Join(adapter.CheckPositive("sync_period", a.SyncPeriod), a.buildConfig("", nil).Validate())
 }
 
 // buildConfig translates the arguments for the engine.
-func (a *fileMatchArguments) buildConfig(dir string) filematch.Config {
+func (a *fileMatchArguments) buildConfig(dir string, tailers *tail.PositionGroup) filematch.Config {
 	return filematch.Config{
 		Targets:             args.Targets(a.PathTargets),
 		Every:               a.SyncPeriod,
 		OlderThan:           a.IgnoreOlderThan,
 		Dir:                 dir,
+		HasUnread:           tailers.HasUnread,
 		CallerReportsDenial: true, // see Health
 	}
 }
 
 // A fileMatch is one local.file_match.
 type fileMatch struct {
-	dir    string
-	log    *slog.Logger
-	flow   *live.Flow
-	finder *filematch.Finder
+	dir     string
+	log     *slog.Logger
+	flow    *live.Flow
+	finder  *filematch.Finder
+	tailers *tail.PositionGroup
 
 	mu           sync.Mutex
 	missingPaths filematch.Note
@@ -73,16 +80,18 @@ type fileMatch struct {
 
 // newFileMatch scans for files before it returns, so that dependent components start with the full
 // list.
-func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[fileMatchArguments], error) {
+func newFileMatch(
+	env component.Env, a fileMatchArguments, tailers *tail.PositionGroup,
+) (component.Instance[fileMatchArguments], error) {
 	show := adapter.ShowTargets(env)
 	publish := func(list []telemetry.Target) {
 		show(list)
 		env.Export(adapter.TargetsExport{Targets: args.FromTargets(list)})
 	}
-	publish(filematch.Expand(a.buildConfig(env.Dir), time.Now()).Targets)
+	publish(filematch.Expand(a.buildConfig(env.Dir, tailers), time.Now()).Targets)
 
-	f := &fileMatch{dir: env.Dir, log: env.Log, flow: env.Flow}
-	f.finder = filematch.NewFinder(env.Log, a.buildConfig(env.Dir), publish)
+	f := &fileMatch{dir: env.Dir, log: env.Log, flow: env.Flow, tailers: tailers}
+	f.finder = filematch.NewFinder(env.Log, a.buildConfig(env.Dir, tailers), publish)
 	f.warnOfMissingPaths(a)
 	return f, nil
 }
@@ -106,7 +115,7 @@ func (f *fileMatch) Run(ctx context.Context) error {
 
 // Update replaces the patterns.
 func (f *fileMatch) Update(a fileMatchArguments) error {
-	f.finder.Update(a.buildConfig(f.dir))
+	f.finder.Update(a.buildConfig(f.dir, f.tailers))
 	f.warnOfMissingPaths(a)
 	return nil
 }

@@ -8,11 +8,15 @@ import (
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/componenttest"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 func TestFileMatchExportsFilesAsTheyCome(t *testing.T) {
 	dir := t.TempDir()
-	r := componenttest.Start(t, newFileMatch, "path_targets = [{__path__ = \""+dir+"/**/*.log\", job = \"x\"}]\nsync_period = \"1h\"", nil)
+	build := func(env component.Env, a fileMatchArguments) (component.Instance[fileMatchArguments], error) {
+		return newFileMatch(env, a, nil)
+	}
+	r := componenttest.Start(t, build, "path_targets = [{__path__ = \""+dir+"/**/*.log\", job = \"x\"}]\nsync_period = \"1h\"", nil)
 	componenttest.AwaitExport(r, func(x adapter.TargetsExport) bool { return len(x.Targets) == 0 })
 	path := filepath.Join(dir, "sub", "a.log")
 	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {

@@ -23,9 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceFile returns the component type loki.source.file.
-func SourceFile() component.Kind {
-	tailers := &tail.PositionGroup{} // shared by all instances
+// SourceFile returns the component type loki.source.file. All its instances join tailers, which may be nil.
+func SourceFile(tailers *tail.PositionGroup) component.Kind {
 	build := func(env component.Env, a fileArguments) (component.Instance[fileArguments], error) {
 		return newSourceFile(env, a, tailers)
 	}
@@ -113,7 +112,7 @@ func (a *fileArguments) Validate() error {
 		errs = append(errs, errors.New(`sync_period must be greater than 0, for instance "10s"`))
 	}
 	if a.Match.Enabled {
-		errs = append(errs, a.buildMatchConfig("").Validate())
+		errs = append(errs, a.buildMatchConfig("", nil).Validate())
 	}
 	return errors.Join(errs...)
 }
@@ -136,8 +135,8 @@ func (a *fileArguments) buildSettings() tail.Settings {
 
 // buildMatchConfig returns the finder's configuration, which has no targets unless file_match is
 // enabled.
-func (a *fileArguments) buildMatchConfig(dir string) filematch.Config {
-	c := filematch.Config{Every: a.Match.SyncPeriod, OlderThan: a.Match.IgnoreOlderThan, Dir: dir}
+func (a *fileArguments) buildMatchConfig(dir string, tailers *tail.PositionGroup) filematch.Config {
+	c := filematch.Config{Every: a.Match.SyncPeriod, OlderThan: a.Match.IgnoreOlderThan, Dir: dir, HasUnread: tailers.HasUnread}
 	if a.Match.Enabled {
 		c.Targets = args.Targets(a.Targets)
 	}
@@ -146,11 +145,12 @@ func (a *fileArguments) buildMatchConfig(dir string) filematch.Config {
 
 // A sourceFile implements loki.source.file.
 type sourceFile struct {
-	dir    string
-	log    *slog.Logger
-	flow   *live.Flow
-	tailer *tail.Tailer
-	finder *filematch.Finder
+	dir     string
+	log     *slog.Logger
+	flow    *live.Flow
+	tailer  *tail.Tailer
+	tailers *tail.PositionGroup
+	finder  *filematch.Finder
 
 	mu           sync.Mutex
 	forwardTo    []logs.Sink
@@ -172,8 +172,8 @@ func newSourceFile(env component.Env, a fileArguments, tailers *tail.PositionGro
 		return nil, err
 	}
 
-	c := &sourceFile{dir: env.Dir, log: env.Log, flow: env.Flow, tailer: tailer}
-	c.finder = filematch.NewFinder(env.Log, a.buildMatchConfig(env.Dir), c.setMatchedFiles)
+	c := &sourceFile{dir: env.Dir, log: env.Log, flow: env.Flow, tailer: tailer, tailers: tailers}
+	c.finder = filematch.NewFinder(env.Log, a.buildMatchConfig(env.Dir, tailers), c.setMatchedFiles)
 	c.applyArguments(a)
 	return c, nil
 }
@@ -221,7 +221,7 @@ func (f *sourceFile) applyArguments(a fileArguments) {
 	adapter.ReportIgnoredTargets(f.flow, f.missingPath.Text)
 
 	f.matchEnabled = a.Match.Enabled
-	f.finder.Update(a.buildMatchConfig(f.dir))
+	f.finder.Update(a.buildMatchConfig(f.dir, f.tailers))
 	if !f.matchEnabled {
 		f.tailer.SetTargets(args.Targets(a.Targets))
 	}

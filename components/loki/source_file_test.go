@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/tail"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -45,7 +46,7 @@ func (r *lineRecorder) text() string {
 // may refer to recorder.
 func startSourceFile(t *testing.T, body string) (*lineRecorder, component.Running) {
 	t.Helper()
-	recorder, kind := &lineRecorder{}, SourceFile()
+	recorder, kind := &lineRecorder{}, SourceFile(&tail.PositionGroup{})
 	args := decodeSourceFile(t, body, recorder)
 	running, err := kind.Build(component.Env{
 		ID: "loki.source.file.test", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: prometheus.NewRegistry(), Drain: time.Second,
@@ -71,7 +72,7 @@ func decodeSourceFile(t *testing.T, body string, recorder logs.Sink) any {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := reflect.New(SourceFile().Arguments())
+	v := reflect.New(SourceFile(nil).Arguments())
 	if err := vm.New(file).Evaluate(vm.NewScope(map[string]any{"recorder": Receiver{Sink: recorder}}), v.Interface()); err != nil {
 		t.Fatal(err)
 	}

@@ -128,7 +128,7 @@ func TestFullQueuePausesSourcesThatCanReadAgain(t *testing.T) {
 			text := fmt.Sprintf("%s \"x\" {\n%s\n%s\n}\n%s", name, arguments, output, destination)
 			text = strings.NewReplacer("SERVER", server.URL, "FILE", file, "BROKER", broker.Address, "GROUP", rand.Text(), "; ", "\n").Replace(text)
 
-			more := []kinds.Kind{loki.SourceFile(), loki.Process(), loki.Write(), extra.SourceKafka()}
+			more := []kinds.Kind{loki.SourceFile(nil), loki.Process(), loki.Write(), extra.SourceKafka()}
 			dir := t.TempDir()
 			startAndAwaitPause := func() *node {
 				n := startNode(t, dir, text, more...)

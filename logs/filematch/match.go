@@ -46,6 +46,9 @@ type Config struct {
 	OlderThan time.Duration // files that have not changed for so long are left out; 0: none
 	Dir       string        // in which a Finder notes when it has last run, for OlderThan; "": none
 
+	// HasUnread reports whether a reader has begun a file and not finished it. OlderThan keeps such a file. It may be nil.
+	HasUnread func(path string, size int64) bool
+
 	// CallerReportsDenial leaves it to the caller to report denied directories if no file is found.
 	CallerReportsDenial bool
 }
@@ -117,13 +120,17 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 	return out, search.snapshot
 }
 
-// isOld reports whether a file has not changed for too long.
+// isOld reports whether a file has not changed for too long, and no reader needs it.
 func (c Config) isOld(path string, now time.Time) bool {
 	if c.OlderThan <= 0 {
 		return false
 	}
+
 	info, err := os.Stat(path)
-	return err == nil && info.ModTime().Before(now.Add(-c.OlderThan))
+	if err != nil || !info.ModTime().Before(now.Add(-c.OlderThan)) {
+		return false
+	}
+	return c.HasUnread == nil || !c.HasUnread(path, info.Size())
 }
 
 // A searchLog records the directories that a search has read or was denied.

@@ -90,6 +90,11 @@ func TestOldFilesAreLeftOut(t *testing.T) {
 	if got := joinPaths(dir, Expand(c, now).Targets); got != "new.log" {
 		t.Errorf("found %q; want new.log", got)
 	}
+
+	c.HasUnread = func(path string, _ int64) bool { return filepath.Base(path) == "old.log" }
+	if got := len(Expand(c, now).Targets); got != 2 {
+		t.Errorf("found %d files; want also the old one with unread lines", got)
+	}
 }
 
 // A deniedFS has a directory that this user may not enter.

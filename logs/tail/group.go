@@ -3,6 +3,7 @@ package tail
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/logs"
@@ -20,6 +21,7 @@ type PositionGroup struct {
 type groupMember struct {
 	positionGroup *PositionGroup // may be nil
 	inbox         *inbox
+	startOffsets  atomic.Pointer[startOffsets] // set by join
 
 	filesMu *sync.Mutex // guards the parts below
 	opener  *fileOpener
@@ -35,6 +37,8 @@ const startupDelay = time.Second
 
 func (c *PositionGroup) join(m *groupMember) {
 	if c != nil {
+		m.publishOffsets()
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.members = append(c.members, m)

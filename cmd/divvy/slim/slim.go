@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/components/local"
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/components/prometheus"
+	"github.com/divvy-collector/divvy/logs/tail"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -32,6 +33,7 @@ func Variant() build.Variant {
 
 // listKinds returns the component types, sorted by name.
 func listKinds() []component.Kind {
+	tailers := &tail.PositionGroup{}
 	return []component.Kind{
 		discovery.Deduplicate(),
 		discovery.DNS(),
@@ -39,11 +41,11 @@ func listKinds() []component.Kind {
 		discovery.HTTP(),
 		discovery.Relabel(),
 		local.File(),
-		local.FileMatch(),
+		local.FileMatch(tailers),
 		loki.Echo(),
 		loki.Process(),
 		loki.Relabel(),
-		loki.SourceFile(),
+		loki.SourceFile(tailers),
 		loki.SourceJournal(),
 		loki.SourceSyslog(),
 		loki.Write(),
