@@ -36,8 +36,9 @@ func (s *session) applyGroupChanges() {
 
 // isSynced reports whether the objects, their references and their sources have all synced.
 func (s *session) isSynced() bool {
-	for _, l := range s.leases {
-		if !l.Seen() {
+	// A cache syncs before its handler has marked the objects as dirty.
+	for _, h := range s.handlers {
+		if !h.HasSynced() {
 			return false
 		}
 	}

@@ -50,8 +50,9 @@ type session struct {
 	pool       *sourcePool
 	refCache   *secretcache.Cache
 	translator *translate.Translator
-	leases     []*watch.Lease // of the objects, one for each namespace
-	wake       chan struct{}  // requests a reconciliation
+	leases     []*watch.Lease                           // of the objects, one for each namespace
+	handlers   []cache.ResourceEventHandlerRegistration // of the leases
+	wake       chan struct{}                            // requests a reconciliation
 	statuses   *statusStore
 
 	objects map[objectKey]*objectState
@@ -188,7 +189,7 @@ func (s *session) watchObjects() {
 		l := s.set.Lease(watch.Key{Resource: string(s.conf.Kind), Namespace: namespace, Label: label})
 		s.leases = append(s.leases, l)
 
-		_, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		handler, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: s.markDirty,
 			UpdateFunc: func(before, obj any) {
 				// A relist sends an update for every object.
@@ -201,6 +202,7 @@ func (s *session) watchObjects() {
 		if err != nil {
 			panic(fmt.Sprintf("BUG: cannot add an event handler to a running watch: %v", err))
 		}
+		s.handlers = append(s.handlers, handler)
 	}
 }
 
