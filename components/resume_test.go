@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/components/componenttest"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -86,15 +88,65 @@ func TestSourcesDeliverEachItemOnceAcrossRestartsReloadsAndRenames(t *testing.T)
 	}
 }
 
+func TestFullQueuePausesEachSourceThatCanReadAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills queues")
+	}
+
+	for kind, start := range inputs {
+		in := start(t)
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			checkPause(t, kind, in)
+		})
+	}
+}
+
+// queueBytes leaves room for the batches that a source has read when it pauses.
+const queueBytes = 4 << 20
+
+// checkPause adds more items than the queue holds during an outage, and restarts the node in the pause.
+func checkPause(t *testing.T, kind string, in input) {
+	r := newResumption(t, kind, in)
+	r.drain = 100 * time.Millisecond
+	r.start()
+	defer func() { r.stop() }()
+	r.awaitReading()
+
+	const lineBytes = 8000
+	lines := make([]string, queueBytes*3/2/lineBytes)
+	random := rand.NewChaCha8([32]byte{})
+	for i := range lines {
+		padding := make([]byte, lineBytes/2) // does not compress in a queue
+		_, _ = random.Read(padding)
+		r.items = append(r.items, fmt.Sprintf("item_line_%d_end", i))
+		lines[i] = fmt.Sprintf("%s %x", r.items[i], padding)
+	}
+
+	r.receiver.up.Store(false)
+	r.input.add(t, lines)
+	r.awaitPause()
+
+	r.stop()
+	r.start()
+	r.awaitPause()
+
+	r.receiver.up.Store(true)
+	r.checkItems("pause")
+}
+
+func (r *resumption) awaitPause() {
+	isPause := func(c condition.Condition) bool { return c.Code == condition.ReadingPaused }
+	for tick, end := time.Tick(10*time.Millisecond), time.Now().Add(3*componenttest.Timeout); !slices.ContainsFunc(r.pipeline.ListConditions(), isPause); <-tick {
+		if time.Now().After(end) {
+			r.t.Fatal("the source has not paused")
+		}
+	}
+}
+
 // checkResumption adds items before, during and after each change.
 func checkResumption(t *testing.T, kind string, in input) {
-	r := &resumption{t: t, kind: kind, input: in, dir: t.TempDir(), name: "first", version: 1}
-	r.receiver = &itemReceiver{counts: map[string]int{}}
-	r.receiver.up.Store(true)
-	server := httptest.NewServer(r.receiver)
-	defer server.Close()
-	r.url = server.URL
-
+	r := newResumption(t, kind, in)
 	r.start()
 	defer func() { r.stop() }()
 	r.awaitReading()
@@ -132,16 +184,28 @@ type resumption struct {
 
 	kind, name, dir, url string
 	version              int
+	drain                time.Duration
 
 	pipeline *pipeline.Pipeline
 	stop     func()
 	items    []string
 }
 
+func newResumption(t *testing.T, kind string, in input) *resumption {
+	r := &resumption{t: t, kind: kind, input: in, dir: t.TempDir(), name: "first", version: 1, drain: componenttest.Timeout}
+	r.receiver = &itemReceiver{counts: map[string]int{}}
+	r.receiver.up.Store(true)
+
+	server := httptest.NewServer(r.receiver)
+	t.Cleanup(server.Close)
+	r.url = server.URL
+	return r
+}
+
 func (r *resumption) start() {
 	r.pipeline = pipeline.New(pipeline.Config{Kinds: All(), ShutdownDeadline: componenttest.Timeout, Env: component.Env{
 		Log: slog.New(slog.NewTextHandler(r.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		Dir: r.dir, Registry: prometheus.NewRegistry(), Drain: componenttest.Timeout, Self: "node",
+		Dir: r.dir, Registry: prometheus.NewRegistry(), Drain: r.drain, Self: "node",
 	}})
 	r.load()
 
@@ -167,11 +231,14 @@ func (r *resumption) load() {
 		}
 		otelcol.exporter.loki "a" { forward_to = [loki.write.a.receiver] }
 		loki.write "a" {
+			wal { max_bytes = %d }
 			endpoint {
-				url        = "%s/logs"
-				batch_wait = "10ms"
+				url                = "%s/logs"
+				batch_wait         = "10ms"
+				min_backoff_period = "20ms"
+				max_backoff_period = "100ms"
 			}
-		}`, r.kind, r.name, strings.ReplaceAll(r.input.body, "VERSION", fmt.Sprint(r.version)), output, r.url)
+		}`, r.kind, r.name, strings.ReplaceAll(r.input.body, "VERSION", fmt.Sprint(r.version)), output, queueBytes, r.url)
 	if err := r.pipeline.Load(map[string][]byte{"a.alloy": []byte(config)}); err != nil {
 		r.t.Fatal(err)
 	}

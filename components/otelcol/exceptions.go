@@ -206,6 +206,7 @@ var exceptions = map[string]exception{
 
 	"otelcol.exporter.zipkin format":                            {convert: requireOneOf("json", "proto")},
 	"otelcol.receiver.hostmetrics metadata_collection_interval": {convert: rejectNegative},
+	"otelcol.receiver.journald all":                             {defaultValue: true}, // or long messages are null
 	"otelcol.receiver.journald start_at":                        {convert: requireOneOf("beginning", "end")},
 
 	"otelcol.receiver.kubeletstats endpoint":            {}, // may also be a URL, or the name of a node

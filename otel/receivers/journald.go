@@ -107,6 +107,9 @@ func (in *journalInput) Start(mirror operator.Persister) error {
 	}
 	if cursor != nil {
 		_ = s.Set(ctx, cursorKey, cursor) // the next batch reports a failing disk
+
+		// With --lines=0, journalctl 252 does not print the entries that follow the cursor already.
+		in.Operator = in.whole
 	}
 
 	// Until an entry has been read there is no cursor, so the time of the first start replaces it.
