@@ -84,6 +84,7 @@ func TestJournaldResumesAfterTheLastForwardedEntry(t *testing.T) {
 		otelcol.receiver.journald "x" {
 			files     = [%q]
 			start_at  = "beginning"
+			all       = false // a message of 220 kB could end the first batch early
 			storage   = otelcol.storage.file.x.handler
 			operators = [{type = "filter", expr = "body.MESSAGE == nil"}, {type = "move", from = "body.MESSAGE", to = "body"}]
 			output { logs = [test.sink.x.input] }

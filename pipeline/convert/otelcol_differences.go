@@ -26,6 +26,7 @@ var collectorDefaults = map[string]string{
 	"receiver.jaeger protocols thrift_binary":    "endpoint: localhost:6832",
 	"receiver.jaeger protocols thrift_compact":   "endpoint: localhost:6831",
 	"receiver.jaeger protocols thrift_http":      "endpoint: localhost:14268",
+	"receiver.journald":                          "all: false",
 	"receiver.otlp grpc":                         "endpoint: localhost:4317",
 	"receiver.otlp http":                         "endpoint: localhost:4318",
 	"receiver.zipkin":                            "endpoint: localhost:9411",

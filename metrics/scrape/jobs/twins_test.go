@@ -2,7 +2,7 @@ package jobs
 
 import (
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/relabel"
@@ -25,11 +25,11 @@ func TestJobsWithEqualTargetsEachKeepTheirSeriesAcrossMoves(t *testing.T) {
 	x := makeJob("x", keepMetric("x"), pods...)
 	runCluster(t, []*Job{x, makeJob("y", keepMetric("y"), pods...)}, func(c *testCluster) {
 		c.join("d")
-		time.Sleep(3 * interval)
+		synctest.Sleep(3 * interval)
 		c.leave("a")
-		time.Sleep(3 * interval)
+		synctest.Sleep(3 * interval)
 		c.setJobs(x)
-		time.Sleep(3 * interval)
+		synctest.Sleep(3 * interval)
 
 		for _, pod := range pods {
 			for series, wantMarkers := range map[string]int{"x": 0, "y": 1} {
