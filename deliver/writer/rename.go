@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/divvy-collector/divvy/base/backoff"
 	"github.com/divvy-collector/divvy/base/succession"
@@ -132,29 +133,36 @@ func (s *Set[C, H]) inheritQueues(ctx context.Context, e *Endpoint) (mayRun bool
 	return true
 }
 
+// formerInfix marks the key of a queue that has lost its own to another endpoint.
+const formerInfix = "_former_"
+
 // findReassigned returns the keys that now name another endpoint than the one that has stored their queues, each
 // with a free key for these. That is evident if the queues match another of the accounts better, or if the key's
 // account matches other queues better. The caller must hold closedQueues.
-func (s *Set[C, H]) findReassigned(accounts map[string]account.Account) map[string]string {
+func (s *Set[C, H]) findReassigned(byKey map[string]Settings) map[string]string {
 	match := func(stored, key string) (account.Match, account.Stored) {
-		return matchQueue(s.cfg.FS, path.Join(s.cfg.Dir, escapeName(stored)), accounts[key], s.cfg.Cluster.getSelf())
+		return matchQueue(s.cfg.FS, path.Join(s.cfg.Dir, escapeName(stored)), byKey[key].Account, s.cfg.Cluster.getSelf())
 	}
 	isUnchanged := func(key string) bool {
 		m, _ := match(key, key)
-		return accounts[key] != nil && m == account.Same
+		return byKey[key].Account != nil && m == account.Same
 	}
 
 	reassigned := map[string]string{}
 	for stored := range ListStored(s.cfg.Dir) {
-		for key := range accounts {
+		for key := range byKey {
 			claim, _ := match(stored, key)
 			if claim < account.Corrected || isUnchanged(stored) || isUnchanged(key) {
 				continue
 			}
 
 			for _, k := range []string{stored, key} {
-				if own, a := match(k, k); accounts[k] != nil && a.Offer != nil && own < claim {
-					reassigned[k] = fmt.Sprintf("%s_former_%.6s", k, a.Salt) // the same after a crash
+				own, a := match(k, k)
+
+				// Only the status suggests such a name, to deliver an abandoned queue.
+				isRemedy := byKey[k].Place.Name != "" && (!a.IsNamed || strings.Contains(k, formerInfix))
+				if byKey[k].Account != nil && a.Offer != nil && own < claim && !isRemedy {
+					reassigned[k] = fmt.Sprintf("%s%s%.6s", k, formerInfix, a.Salt) // the same after a crash
 				}
 			}
 		}
@@ -172,11 +180,11 @@ func (s *Set[C, H]) trySetAside(e *Endpoint) error {
 		return vfs.ErrLocked
 	}
 
-	accounts := map[string]account.Account{}
+	byKey := map[string]Settings{}
 	for _, other := range s.endpoints.Load() {
-		accounts[other.key] = other.settings.Load().Account
+		byKey[other.key] = *other.settings.Load()
 	}
-	for key, free := range s.findReassigned(accounts) {
+	for key, free := range s.findReassigned(byKey) {
 		if s.findEndpoint(key, false).ownsKey {
 			continue // it has not saved its new account yet
 		}

@@ -100,16 +100,16 @@ func (s *Set[C, H]) Update(configs []C) error {
 	s.closedQueues.Lock()
 	defer s.closedQueues.Unlock()
 
-	accounts := map[string]account.Account{}
+	byKey := map[string]Settings{}
 	for _, c := range configs {
 		settings := s.settingsOf(c)
-		accounts[settings.Place.Key()] = settings.Account
+		byKey[settings.Place.Key()] = settings
 	}
 
 	old := s.endpoints.Load()
 	var reassigned map[string]string
 	if len(old) > 0 {
-		reassigned = s.findReassigned(accounts)
+		reassigned = s.findReassigned(byKey)
 	}
 
 	// The steps that can fail precede all changes.
