@@ -73,6 +73,7 @@ func checkQuarantine(t *testing.T, component string) {
 	c.node("a").start()
 	c.start(names...)
 
+	c.wait(2 * 3 * time.Second) // a new cluster watches the first response, which would save one process
 	isDeadly.Store(true)
 	for range 3 {
 		select {
