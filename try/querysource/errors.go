@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -40,6 +41,19 @@ func findStatus(err error) int {
 func isResponse(err error) bool {
 	status := findStatus(err)
 	return errors.Is(err, errFormat) || (status != 0 && status != http.StatusTooManyRequests)
+}
+
+// unknownPathText matches the texts with which servers respond 400 instead of 404: VictoriaMetrics,
+// vmauth, and Grafana's alerting for a plugin that it does not support.
+var unknownPathText = regexp.MustCompile(`unsupported path requested|missing route for|unexpected datasource type`)
+
+// isUnknownPath reports whether err is the response of a server that lacks the requested API.
+func isUnknownPath(err error) bool {
+	rejection, ok := errors.AsType[*statusError](err)
+	if ok && rejection.status == http.StatusBadRequest {
+		return unknownPathText.Match(rejection.body)
+	}
+	return ok && rejection.status == http.StatusNotFound
 }
 
 // removeQuotes returns an error of the HTTP client without the URL of a redirect or the response of

@@ -69,29 +69,44 @@ func (c *client) fetchGrafana(ctx context.Context, settings grafanaSettings, add
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(settings.Datasources)) {
-		if d := settings.Datasources[name]; queries.RunsPromQL(d.Type) {
-			if err := c.fetchSourceRules(ctx, d.UID, add); err != nil {
-				add(queries.Document{Path: c.server.base + "/alerting/list", Place: fmt.Sprintf("rules of data source %q", name), Err: err})
-			}
+		d := settings.Datasources[name]
+		if !queries.RunsPromQL(d.Type) {
+			continue
+		}
+
+		place := fmt.Sprintf("rules of data source %q", name)
+		if slices.Contains(c.server.skipRules, d.UID) || slices.Contains(c.server.skipRules, name) {
+			c.reportProgress("skipping the %s", place)
+			continue
+		}
+
+		if err := c.fetchSourceRules(ctx, d.UID, add); err != nil {
+			err = fmt.Errorf("%w; if its rules do not matter, append ,skip-rules=%s to the URL", err, d.UID)
+			add(queries.Document{Path: c.server.base + "/alerting/list", Place: place, Err: err})
 		}
 	}
 	return ctx.Err()
 }
 
-// fetchSourceRules adds the rules that a data source evaluates, if it has a ruler. Grafana's alerting passes
-// them on only for some plugins, and its proxy for the others.
+// fetchSourceRules adds the rules that a data source evaluates. Grafana's alerting passes them on only for
+// some plugins, and its proxy for the others. The data source has no ruler only if both lack the path.
 func (c *client) fetchSourceRules(ctx context.Context, uid string, add func(queries.Document)) error {
+	var failure error
 	for _, prefix := range []string{"/api/prometheus/", "/api/datasources/proxy/uid/"} {
 		path := prefix + url.PathEscape(uid) + "/api/v1/rules"
 		page, err := c.fetchRulePage(ctx, path, "")
-		if err == nil {
+
+		switch {
+		case err == nil:
 			return c.fetchRules(ctx, path, page, add)
-		}
-		if status := findStatus(err); status != http.StatusNotFound && status != http.StatusBadRequest {
+		case isUnknownPath(err):
+		case findStatus(err) == http.StatusBadRequest: // also for a data source's 401
+			failure = err
+		default:
 			return err
 		}
 	}
-	return nil
+	return failure
 }
 
 func (c *client) fetchLibraryPanels(ctx context.Context, add func(queries.Document)) error {

@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/prometheus/common/config"
@@ -85,5 +84,5 @@ func (c *client) fetchAll(ctx context.Context, add func(queries.Document)) error
 }
 
 func isOtherAPI(err error) bool {
-	return findStatus(err) == http.StatusNotFound || errors.Is(err, errFormat)
+	return isUnknownPath(err) || errors.Is(err, errFormat)
 }

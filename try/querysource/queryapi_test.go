@@ -158,6 +158,56 @@ func TestUndeliveredContentIsUnknownOrAnError(t *testing.T) {
 	f("/api/v1/rules", respond(200, `{"status": "success", "data": {"groups": []}}`), "check the tenant")
 }
 
+// readWithDataSource reads a Grafana whose data source "Fast" has these responses for its rules.
+func readWithDataSource(t *testing.T, alerting, proxy http.Handler, options string) string {
+	mux := http.NewServeMux()
+	mux.Handle("/", newGrafana())
+	mux.Handle("/sub/api/prometheus/f/", alerting)
+	mux.Handle("/sub/api/datasources/proxy/uid/f/", proxy)
+	return describeDrop(readFrom(t, []http.Handler{mux, newRuler("")}, grafanaURL+options, rulerURL))
+}
+
+func TestDataSourceLacksRulesOnlyIfThePathIsUnknown(t *testing.T) {
+	f := func(alerting, proxy http.Handler, want string) {
+		t.Helper()
+		got := readWithDataSource(t, alerting, proxy, "")
+		if !strings.Contains(got, want) || (want == allFindings && got != want) {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
+	}
+
+	notFound := http.NotFoundHandler()
+	denied := respond(400, `{"message": "Authentication to data source failed"}`)
+	otherPlugin := respond(400, `{"message": "unexpected datasource type 'x', expected loki, prometheus"}`)
+	noPath := respond(400, `remoteAddr: "a"; requestURI: /x; unsupported path requested: "/x"`)
+
+	f(notFound, notFound, allFindings)
+	f(otherPlugin, notFound, allFindings)
+	f(noPath, noPath, allFindings)
+	f(denied, newRuler("/sub/api/datasources/proxy/uid/f"), `breaks: http://127.0.0.1:1/sub (group "two")`)
+
+	const unknown = `rules of data source "Fast" | is not read`
+	f(denied, denied, unknown)
+	f(denied, notFound, unknown)
+	f(otherPlugin, denied, unknown)
+	f(notFound, respond(400, ""), unknown)
+	f(respond(403, ""), notFound, unknown)
+	f(respond(200, "<html>"), notFound, unknown)
+}
+
+func TestDeadDataSourceIsSkippedWithTheOptionInItsError(t *testing.T) {
+	dead := respond(502, "")
+	if got := readWithDataSource(t, dead, dead, ",skip-rules=m"); !strings.Contains(got, "append ,skip-rules=f ") {
+		t.Errorf("got %s", got)
+	}
+
+	for _, options := range []string{",skip-rules=f", ",skip-rules=Fast,skip-rules=m"} {
+		if got := readWithDataSource(t, dead, dead, options); got != allFindings {
+			t.Errorf("%s: got %s", options, got)
+		}
+	}
+}
+
 func TestTemporaryFailuresAreRetried(t *testing.T) {
 	grafana := newGrafana()
 	var times []time.Time

@@ -22,6 +22,7 @@ type server struct {
 	tenant              string
 	caFile              string
 	httpConfig          string
+	skipRules           []string // UIDs or names of Grafana's data sources
 
 	defaults *config.HTTPClientConfig // replaced by httpConfig; may be nil
 }
@@ -57,10 +58,15 @@ func parseServer(argument string) (server, error) {
 	}
 	for i, field := range fields[1:] {
 		name, value, _ := strings.Cut(field, "=")
+		if name == "skip-rules" && value != "" {
+			s.skipRules = append(s.skipRules, value)
+			continue
+		}
+
 		option := options[name]
 		if option == nil || *option != "" || value == "" {
 			return server{}, fmt.Errorf("option %d of a URL is unknown, repeated or empty; "+
-				"the options are token-env, token-file, username, tenant, ca-file and http-config", i+1)
+				"the options are token-env, token-file, username, tenant, ca-file, http-config and skip-rules", i+1)
 		}
 		*option = value
 	}

@@ -27,7 +27,7 @@ func (o *queryOptions) registerFlags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&o.queryPaths, "queries", nil,
 		"check the rules against the dashboards, rules and query logs at this `path`, or at the URL of a Grafana, "+
 			"Prometheus or ruler; repeatable. Options follow a URL, as in URL,token-env=VARIABLE; "+
-			"the others are token-file, username, tenant, ca-file and http-config")
+			"the others are token-file, username, tenant, ca-file, http-config and skip-rules")
 	completeFiles(cmd, "queries")
 
 	cmd.Flags().StringVar(&o.acceptPath, "accept", "", "YAML `file` with the findings of --queries that you accept")
