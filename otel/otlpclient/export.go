@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -76,7 +75,11 @@ func (r *reporter) sendAndCount(
 	r.inFlight.Add(ctx, -1, bySignal)
 
 	if answer.Outcome != deliver.Taken {
-		return interpretRejection(answer, request.Items)
+		reply := interpretRejection(answer, request, partial.rejected)
+		if reply.Stored == otel.StoredValid {
+			r.sent[request.Signal].Add(ctx, int64(request.Items-reply.Rejected), describeDestination(id, to))
+		}
+		return reply
 	}
 	if request.Items == 0 { // a probe
 		return otel.Reply{}
@@ -114,37 +117,6 @@ func describeDestination(id attribute.KeyValue, to *url.URL) metric.AddOption {
 	return metric.WithAttributes(labels...)
 }
 
-// Error texts that show whether a receiver has stored the valid items of a rejected request, or no
-// items.
-var (
-	partialTexts = []string{
-		"total ignored", "entry too far behind", "has timestamp too", "max entry size", "structured metadata", // Loki
-		"err-mimir-", "failed pushing to ingester", // Mimir
-	}
-	unstoredTexts = []string{
-		"too old sample", "out of bounds", "out of order sample", "duplicate sample", // Prometheus
-		"proto:", "unmarshal", "cannot parse", "failed to parse", "failed to decode", "invalid utf-8",
-	}
-)
-
-// interpretRejection returns the reply to a request with the given number of items that was not accepted.
-func interpretRejection(a deliver.Answer, items int) otel.Reply {
-	r := otel.Reply{Answer: a}
-	switch {
-	case a.Outcome != deliver.Rejected:
-	case containsAny(a.Text, partialTexts...):
-		r.Stored = otel.StoredValid
-		r.Rejected = min(1, items) // a lower bound
-		if _, count, ok := strings.Cut(a.Text, "total ignored: "); ok {
-			_, _ = fmt.Sscanf(count, "%d", &r.Rejected)
-			r.Rejected = min(max(r.Rejected, 0), items)
-		}
-	case containsAny(a.Text, unstoredTexts...):
-		r.Stored = otel.StoredNothing
-	}
-	return r
-}
-
 // containsAny reports whether text contains one of the lower-case parts, in any case.
 func containsAny(text string, parts ...string) bool {
 	text = strings.ToLower(text)
@@ -156,7 +128,7 @@ func truncateText(text string) string {
 	return deliver.Text([]byte(text[:min(len(text), deliver.MaxText)]))
 }
 
-// A partialSuccess holds the rejected items and the warning in the response to an accepted request.
+// A partialSuccess holds the rejected items and the warning in a response.
 type partialSuccess struct {
 	rejected int64 // items
 	text     string

@@ -92,8 +92,12 @@ func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 			e.auth.RenewToken()
 		}
 
+		if err == nil {
+			return deliver.Answer{Outcome: deliver.Taken}, parsePartialSuccess(body)
+		}
+
 		err = explainTimeout(err, time.Since(start), timeout)
-		return classifyGRPCError(err), parsePartialSuccess(body)
+		return classifyGRPCError(err), partialSuccess{rejected: countIgnored(err.Error())}
 	})
 }
 

@@ -176,5 +176,5 @@ func classifyHTTPResponse(code int, header http.Header, body []byte) (deliver.An
 	case outcome == deliver.Refused:
 		outcome = deliver.Rejected
 	}
-	return r.Answer(outcome, deliver.Unnamed), partialSuccess{}
+	return r.Answer(outcome, deliver.Unnamed), partialSuccess{rejected: countIgnored(string(body))}
 }

@@ -18,8 +18,13 @@ const maxBarredAge = 10 * time.Minute
 // After an internal error each is sent alone, so that package writer can quarantine the cause.
 func (q *signalQueue) handleFailure(recs []queue.Record, r otel.Reply) deliver.Answer {
 	e, _ := decodeEntry(recs[0])
-	r = narrowLimit(r)
 	a := r.Answer
+
+	// A limit on one stream must not pause all requests. They are not divided into streams, so any
+	// number stands for it.
+	if a.Throttled && deliver.FindLimitScope(a.Text) == deliver.StreamRateLimit {
+		a.Limited = 1
+	}
 
 	isJoined := len(recs) > 1
 	switch {
@@ -50,23 +55,6 @@ func hasSeveralTargets(r wire.Request) bool {
 		instances[instance] = true
 	}
 	return r.Signal == wire.Metrics && len(instances) > 1
-}
-
-// narrowLimit keeps a limit on some series or streams from pausing all requests, as a rate limit does.
-func narrowLimit(r otel.Reply) otel.Reply {
-	if !r.Throttled {
-		return r
-	}
-
-	switch deliver.FindLimitScope(r.Text) {
-	case deliver.StreamRateLimit:
-		r.Limited = 1 // a request is not divided into streams, so any number stands for it
-	case deliver.SeriesLimit:
-		r.Answer = deliver.Answer{Outcome: deliver.Rejected, Code: r.Code, Text: r.Text, Failure: r.Failure}
-		r.Stored = otel.StoredValid
-		r.Rejected = 1 // a lower bound, since the response names one series
-	}
-	return r
 }
 
 // mayRepeatParts reports whether the records of a rejected request are sent again one by one. OTLP
