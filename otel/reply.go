@@ -1,6 +1,10 @@
 package otel
 
 import (
+	"errors"
+	"regexp"
+	"time"
+
 	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -28,6 +32,32 @@ const (
 	StoredValid          // all valid items, as Loki and Mimir do
 )
 
+// A PartialError is the permanent error of an exporter that has delivered the other items of a request.
+type PartialError struct {
+	Err      error
+	Rejected int // items
+}
+
+func (e PartialError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e PartialError) Unwrap() error { return e.Err }
+
+// throttleText matches the errors of exporterhelper.NewThrottleRetry, whose type is not exported.
+var throttleText = regexp.MustCompile(`Throttle \((\S+)\), error: `)
+
+// FindRetryAfter returns the delay that the error of an exporter requests, or 0. Like Retry-After, it is
+// at most an hour.
+func FindRetryAfter(err error) time.Duration {
+	match := throttleText.FindStringSubmatch(err.Error())
+	if match == nil {
+		return 0
+	}
+
+	delay, _ := time.ParseDuration(match[1]) // 0 if it is invalid
+	return min(max(delay, 0), time.Hour)
+}
+
 // convertToReply converts the error of a component, which may be nil, to a Reply.
 func convertToReply(err error) Reply {
 	if err == nil {
@@ -38,12 +68,17 @@ func convertToReply(err error) Reply {
 		Outcome:  deliver.Failed,
 		Code:     "otlp_Unknown",
 		Text:     status.HidePasswords(err.Error()),
-		Unheard:  true,
 		TimedOut: deliver.IsTimeout(err),
 	}
-	if consumererror.IsPermanent(err) {
-		a.Outcome = deliver.Rejected
-		a.Unheard = false
+	if !consumererror.IsPermanent(err) {
+		a.RetryAfter = FindRetryAfter(err)
+		a.Unheard = a.RetryAfter == 0
+		return Reply{Answer: a}
+	}
+
+	a.Outcome = deliver.Rejected
+	if partial, ok := errors.AsType[PartialError](err); ok {
+		return Reply{Answer: a, Stored: StoredValid, Rejected: partial.Rejected}
 	}
 	return Reply{Answer: a}
 }

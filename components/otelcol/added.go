@@ -32,8 +32,9 @@ func Processor(name string, newFactory func() processor.Factory) kinds.Kind {
 // Exporter returns the component type otelcol.exporter.NAME, for divvy.Main. Its arguments are the
 // settings of the Collector's exporter.
 //
-// divvy's queue on disk replaces the exporter's queue and retries. Data leaves that queue when the
-// exporter returns no error, or a permanent one. It starts for each signal with the first data.
+// divvy's queue on disk replaces the exporter's queue, and its retries have no time limit. Data leaves
+// that queue when the exporter returns no error, or a permanent one. It starts for each signal with the
+// first data.
 func Exporter(name string, newFactory func() exporter.Factory) kinds.Kind {
 	onDemand := func() component.Factory { return runner.OnDemandFactory{Factory: newFactory()} }
 	k := &kind{name: "otelcol.exporter." + name, factory: onDemand, isAdded: true, hasQueue: true}

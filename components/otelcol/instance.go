@@ -257,6 +257,8 @@ func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any
 		Live:     env.Live,
 		Flow:     env.Flow,
 		Cluster:  adapter.NewCluster(env),
+
+		HasFinalRejections: k.isAdded,
 	}, i.runner.Gate(), i.last.buildStoreSettings())
 
 	exportInput(env, s.Gate(), otel.Queues)

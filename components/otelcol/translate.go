@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
@@ -176,18 +177,36 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 	return cfg, m, k.schema().translateError(err)
 }
 
-// queueBlocks are the settings with which upstream exporters keep or repeat requests themselves.
-var queueBlocks = []string{"sending_queue", "remote_write_queue", "retry_on_failure"}
-
-// disableQueue returns m for an exporter that sends each request once, and returns its result.
+// disableQueue returns m for an exporter that keeps no request, and returns its result.
 func (k *kind) disableQueue(m values) values {
 	m = maps.Clone(m)
 	for _, f := range k.schema().fields {
-		if slices.Contains(queueBlocks, f.name) {
+		switch f.name {
+		case "sending_queue", "remote_write_queue":
 			m[f.name] = values{"enabled": false}
+		case "retry_on_failure":
+			m[f.name] = k.adjustRetries(f, m)
 		}
 	}
 	return m
+}
+
+// adjustRetries returns the values of the block retry_on_failure. An added exporter keeps its retries and
+// gets no time limit, because it may report the last temporary failure as permanent.
+func (k *kind) adjustRetries(f field, m values) values {
+	if !k.isAdded {
+		return values{"enabled": false}
+	}
+
+	retry := values{}
+	given, _ := m[f.name].(values)
+	maps.Copy(retry, given)
+
+	isTimeLimit := func(f field) bool { return f.name == "max_elapsed_time" }
+	if f.block != nil && slices.ContainsFunc(f.block.fields, isTimeLimit) {
+		retry["max_elapsed_time"] = time.Duration(0)
+	}
+	return retry
 }
 
 func (k *kind) decodeConfig(m values) (component.Config, error) {

@@ -16,10 +16,14 @@ const (
 	SaveFailed     = "save offsets" // divvy's own operators use it too
 	scrapeFailed   = "Error scraping metrics"
 	operatorFailed = "Failed to process entry"
+
+	// ExportRetried is logged while an added exporter retries, so that its queue gets no response.
+	ExportRetried = "Exporting failed. Will retry the request after interval."
 )
 
 var codesByMessage = map[string]condition.Code{
 	SaveFailed:                     condition.StorageFailing,
+	ExportRetried:                  condition.ReceiverFailing,
 	"failed during scan":           condition.InputUnreadable,
 	"failed to create gzip reader": condition.InputUnreadable,
 
@@ -38,7 +42,7 @@ func newFaultRecorder(ledger *accounting.Ledger) faultRecorder {
 	return faultRecorder{ledger: ledger, recent: &condition.Set{}}
 }
 
-func (faultRecorder) Enabled(l zapcore.Level) bool { return l == zapcore.ErrorLevel }
+func (faultRecorder) Enabled(l zapcore.Level) bool { return l >= zapcore.InfoLevel }
 func (faultRecorder) Sync() error                  { return nil }
 
 func (r faultRecorder) With(fields []zapcore.Field) zapcore.Core {
@@ -59,7 +63,8 @@ func (r faultRecorder) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore
 	isFault := codesByMessage[e.Message] != "" || e.Message == operatorFailed
 	// Processes end while they are scraped, and the health has the errors of a kubelet.
 	isExempt := r.subject == "scraper process" || strings.HasPrefix(r.subject, "scraper kubelet")
-	if r.Enabled(e.Level) && isFault && !isExempt {
+	isSevere := e.Level == zapcore.ErrorLevel || e.Message == ExportRetried
+	if isSevere && isFault && !isExempt {
 		return to.AddCore(e, r)
 	}
 	return to

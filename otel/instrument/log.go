@@ -55,7 +55,8 @@ const exportFailedPrefix = "Exporting failed."
 
 // Check adds the core to an entry that is enabled, not suppressed and within the rate limit.
 func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if !c.Enabled(e.Level) || strings.HasPrefix(e.Message, exportFailedPrefix) {
+	isSuppressed := strings.HasPrefix(e.Message, exportFailedPrefix) && e.Message != ExportRetried
+	if !c.Enabled(e.Level) || isSuppressed {
 		return to
 	}
 	if e.Level >= zapcore.WarnLevel && !c.limiter.Allow() {

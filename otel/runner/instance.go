@@ -26,6 +26,10 @@ type instance struct {
 	err   error
 
 	mayHang bool // its Shutdown waits for a collection, and ignores its context
+
+	// These are set for an exporter whose calls may retry without end.
+	calls       context.Context
+	cancelCalls func()
 }
 
 // instanceSettings are the arguments of createInstance.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter"
@@ -15,6 +16,8 @@ import (
 type OnDemandFactory struct{ exporter.Factory }
 
 func (inst *instance) createOnDemand(f exporter.Factory, s exporter.Settings, cfg component.Config) {
+	inst.calls, inst.cancelCalls = context.WithCancel(context.Background())
+
 	inst.in.Metrics = addOnDemand(inst, s, cfg, f.CreateMetrics, exporter.Metrics.ConsumeMetrics)
 	inst.in.Logs = addOnDemand(inst, s, cfg, f.CreateLogs, exporter.Logs.ConsumeLogs)
 	inst.in.Traces = addOnDemand(inst, s, cfg, f.CreateTraces, exporter.Traces.ConsumeTraces)
@@ -35,12 +38,19 @@ func addOnDemand[E component.Component, D any](
 		return nil
 	}
 
+	calls := inst.calls
 	return func(ctx context.Context, data D) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(calls, cancel)()
+
 		part, err := d.ensureStarted(ctx)
 		if err != nil {
 			return fmt.Errorf("start the exporter: %v", err) // without %w, it never counts as a rejection of data
 		}
-		return consume(part.(E), ctx, data)
+
+		export := func(ctx context.Context, data D) error { return consume(part.(E), ctx, data) }
+		return exportWithRemainder(ctx, s.Logger, data, export)
 	}
 }
 
@@ -50,12 +60,12 @@ type onDemand struct {
 	host   component.Host
 	starts singleflight.Group
 
-	ctx    context.Context // of the starts; some exporters keep it
-	cancel func()
+	ctx       context.Context // of the starts; some exporters keep it
+	cancel    func()
+	isStarted atomic.Bool
 
-	mu        sync.Mutex          // held during a start, so that Shutdown waits for it
-	part      component.Component // nil after a failed start, because a part cannot start twice
-	isStarted bool
+	mu   sync.Mutex          // held during a start, so that Shutdown waits for it
+	part component.Component // nil after a failed start, because a part cannot start twice
 }
 
 func (d *onDemand) Start(_ context.Context, host component.Host) error {
@@ -76,7 +86,7 @@ func (d *onDemand) ensureStarted(ctx context.Context) (any, error) {
 func (d *onDemand) startOnce() (any, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.isStarted || d.ctx.Err() != nil {
+	if d.isStarted.Load() || d.ctx.Err() != nil {
 		return d.part, d.ctx.Err()
 	}
 
@@ -94,12 +104,16 @@ func (d *onDemand) startOnce() (any, error) {
 		return nil, err
 	}
 
-	d.isStarted = true
+	d.isStarted.Store(true)
 	return d.part, nil
 }
 
+// Shutdown cancels a start that is in progress. A started part keeps its context while it flushes.
 func (d *onDemand) Shutdown(ctx context.Context) error {
-	d.cancel()
+	defer d.cancel()
+	if !d.isStarted.Load() {
+		d.cancel()
+	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -116,7 +116,7 @@ func (r *Runner) runInstances(ctx context.Context) {
 
 		var retryTimer <-chan time.Time
 		if err == nil {
-			r.gate.Open(next.in)
+			r.redirectCalls(replacer.current, next)
 			replacer.commit(next)
 			lastLogged = ""
 			retry.Reset()
@@ -148,6 +148,19 @@ func (r *Runner) runInstances(ctx context.Context) {
 			replacements++
 		}
 	}
+}
+
+// callGracePeriod is twice the default timeout of the Collector's exporters, so that a reload repeats no
+// healthy request.
+const callGracePeriod = 10 * time.Second
+
+// redirectCalls routes new calls to next, and waits for those to last. It cancels an exporter that keeps
+// retrying, perhaps at an address that next corrects.
+func (r *Runner) redirectCalls(last, next instance) {
+	if last.cancelCalls != nil {
+		defer time.AfterFunc(callGracePeriod, last.cancelCalls).Stop()
+	}
+	r.gate.Open(next.in)
 }
 
 // startInstance waits for the extensions of b, and then creates and starts its component.

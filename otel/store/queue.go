@@ -213,6 +213,9 @@ func (q *signalQueue) Open(rec queue.Record) (size int, err error) {
 
 // mayJoin reports whether the next record may share a request with others.
 func (q *signalQueue) mayJoin() bool {
+	if q.shared.cfg.HasFinalRejections {
+		return q.batched.Load()
+	}
 	if q.signal == wire.Metrics || q.batched.Load() {
 		return true
 	}

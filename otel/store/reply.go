@@ -64,5 +64,8 @@ func (q *signalQueue) mayRepeatParts(stored otel.Extent) bool {
 	if stored != otel.StoredUnknown {
 		return stored == otel.StoredNothing
 	}
+	if q.shared.cfg.HasFinalRejections {
+		return false
+	}
 	return q.signal == wire.Metrics || !q.batched.Load()
 }

@@ -37,6 +37,10 @@ type Config struct {
 	Cluster   *writer.Cluster       // nil: the backlogs stay on this node
 	Quota     *writer.Quota         // shared with other Stores of the exporter; nil: one of its own
 	Unordered bool                  // metrics do not wait for the older ones of other nodes
+
+	// HasFinalRejections means that no part of a rejected request may be sent again. So that one request
+	// cannot take others along, only those of a batch are joined.
+	HasFinalRejections bool
 }
 
 // Settings may be replaced while a Store runs.
