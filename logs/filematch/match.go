@@ -102,6 +102,7 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 		paths := search.findFiles(pattern)
 		if len(paths) == 0 {
 			out.Unmatched = append(out.Unmatched, describeUnmatched(t))
+			search.recordBrokenLink()
 		}
 
 		b := labels.NewBuilder(t)

@@ -5,10 +5,15 @@ import (
 	"io/fs"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/logs/filematch"
 )
 
 // creationGrace lets a program that starts together with the collector create its log.
 const creationGrace = 30 * time.Second
+
+// removalGrace lets the kubelet remove the link to a deleted log, which it does once a minute.
+const removalGrace = 3 * time.Minute
 
 // recordExistence records the result of stat for the path of a log.
 func (p *progress) recordExistence(err error, now time.Time) {
@@ -21,6 +26,24 @@ func (p *progress) recordExistence(err error, now time.Time) {
 	if err == nil {
 		p.hasExisted.Store(true)
 	}
+}
+
+// checkLink returns an error if the log has been missing for a while because of a broken link.
+func (l *log) checkLink(now time.Time) error {
+	grace := creationGrace
+	if l.state.hasExisted.Load() {
+		grace = removalGrace
+	}
+
+	since := l.state.missingSince.Load()
+	if since == 0 || since > now.Add(-grace).UnixNano() {
+		return nil
+	}
+
+	if broken := filematch.FindBrokenLink(l.path); broken != nil {
+		return broken.Err
+	}
+	return nil
 }
 
 // ListNeverFound returns the sorted paths that have been selected for a while and have never had a

@@ -152,7 +152,7 @@ func (c *fileChecker) handleMissing(p *target, err error, now time.Time) {
 	}
 
 	p.missing = true
-	c.logs.reportProblem(p.log, p.path, nil)
+	c.logs.reportProblem(p.log, p.path, p.log.checkLink(now))
 }
 
 // updateFile handles a new result of stat for an open file.

@@ -114,6 +114,8 @@ func (r *fileReceiver) listUnreadable() map[string]string {
 			_ = f.Close() // it was not written
 		} else if !errors.Is(err, os.ErrNotExist) {
 			reasons[telemetry.Text(path)] = errors.Unwrap(err).Error()
+		} else if broken := filematch.FindBrokenLink(path); broken != nil {
+			reasons[telemetry.Text(path)] = broken.Err.Error()
 		}
 	}
 	return reasons
