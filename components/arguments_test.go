@@ -104,7 +104,8 @@ func TestArgumentsMatchTable(t *testing.T) {
 				kindOf := map[bool]string{true: "block", false: "attr"}[a.Block]
 				isListOfSuites := strings.HasSuffix(path, "tls_config . cipher_suites") || path == "argument scrape . cipher_suites"
 				isIsolation := path == "argument . enforce_namespace" || path == "argument . trusted_namespaces"
-				if !divvyOnlyArguments[kind.Name+" "+path] && !isListOfSuites && !isIsolation {
+				isScrapeClass := strings.Contains(path, " scrape_class")
+				if !divvyOnlyArguments[kind.Name+" "+path] && !isListOfSuites && !isIsolation && !isScrapeClass {
 					got[path] = row{Kind: kindOf, Required: a.Required}
 				}
 			}

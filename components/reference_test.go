@@ -21,13 +21,14 @@ var update = flag.Bool("update", false, "rewrite docs/reference")
 
 // sharedPages lists the argument types that have their own reference page.
 var sharedPages = map[reflect.Type]string{
-	reflect.TypeFor[args.HTTPClient]():     "http-client",
-	reflect.TypeFor[args.TLS]():            "tls-config",
-	reflect.TypeFor[args.Rule]():           "rule",
-	reflect.TypeFor[adapter.ServerHTTP]():  "http-server",
-	reflect.TypeFor[adapter.ServerGRPC]():  "grpc-server",
-	reflect.TypeFor[kubernetes.Client]():   "kubernetes-client",
-	reflect.TypeFor[kubernetes.Selector](): "kubernetes-selector",
+	reflect.TypeFor[args.HTTPClient]():        "http-client",
+	reflect.TypeFor[args.TLS]():               "tls-config",
+	reflect.TypeFor[args.Rule]():              "rule",
+	reflect.TypeFor[adapter.ServerHTTP]():     "http-server",
+	reflect.TypeFor[adapter.ServerGRPC]():     "grpc-server",
+	reflect.TypeFor[kubernetes.Client]():      "kubernetes-client",
+	reflect.TypeFor[kubernetes.Selector]():    "kubernetes-selector",
+	reflect.TypeFor[kubernetes.ScrapeClass](): "scrape-class",
 	reflect.TypeFor[struct {
 		F0 *bool `alloy:"enabled,attr,optional"`
 	}](): "switch", // as otelcol derives it

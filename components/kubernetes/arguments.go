@@ -29,6 +29,7 @@ type operatorArgs struct {
 	Clustering *clustering   `alloy:"clustering,block,optional"`
 	Rules      []*args.Rule  `alloy:"rule,block,optional"` // relabel targets before the object's rules
 	Scrape     scrapeOptions `alloy:"scrape,block,optional"`
+	Classes    []ScrapeClass `alloy:"scrape_class,block,optional"`
 
 	// InformerSyncTimeout is how long the API server may take to respond before the component
 	// becomes unhealthy. The component keeps retrying.
@@ -135,7 +136,7 @@ func (a *serviceArgs) Validate() error { return a.Operator.Validate() }
 
 // Validate reports all invalid arguments.
 func (a *operatorArgs) Validate() error {
-	errs := []error{a.Client.Validate(), a.Scrape.validate()}
+	errs := []error{a.Client.Validate(), a.Scrape.validate(), validateClasses(a.Classes)}
 	if a.KubernetesRole != "endpoints" && a.KubernetesRole != "endpointslice" {
 		errs = append(errs, fmt.Errorf(`kubernetes_role must be "endpoints" or "endpointslice", not %q`, a.KubernetesRole))
 	}

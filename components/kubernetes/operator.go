@@ -186,6 +186,7 @@ func (s *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 		Selector:      selector,
 		Rules:         args.Rules(o.Rules),
 		Scrape:        o.Scrape.toDefaults(),
+		Classes:       convertClasses(o.Classes),
 		Role:          o.KubernetesRole,
 		Isolation:     kube.Isolation(o.Isolation),
 		FileAccess:    a.AllowFiles,

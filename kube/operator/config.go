@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 	"k8s.io/apimachinery/pkg/labels"
@@ -34,6 +35,9 @@ type Config struct {
 	Selector   labels.Selector   // label selector for objects; nil: all
 	Rules      []*relabel.Config // target relabelling rules, applied before the object's own
 	Scrape     Defaults
+
+	// Classes are the scrape classes. Their names are distinct, and at most one is the default.
+	Classes []monitoringv1.ScrapeClass
 
 	// Role is the discovery role for service monitors: endpoints (the default) or endpointslice.
 	Role string

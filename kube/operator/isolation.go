@@ -13,12 +13,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/kube/operator/translate"
 	"github.com/divvy-collector/divvy/telemetry"
 )
-
-// isolationRemedy ends each error of a restriction. It also names the chart's value, because the chart
-// writes the argument.
-const isolationRemedy = "to allow it, add the object's namespace to trusted_namespaces (in the chart: trustedNamespaces)"
 
 // A restriction keeps an object from reading the metrics of other namespaces, and from writing series with
 // their label. The zero value restricts nothing.
@@ -52,7 +49,7 @@ func (r restriction) restrictScrapes(list []*config.ScrapeConfig) error {
 			keep.Regex = relabel.MustNewRegexp("probe_.+")
 			c.MetricRelabelConfigs = slices.Insert(c.MetricRelabelConfigs, 0, &keep)
 		} else if err := checkRoute(c); err != nil {
-			return fmt.Errorf("%w; %s", err, isolationRemedy)
+			return fmt.Errorf("%w; %s", err, translate.IsolationRemedy)
 		}
 
 		// Without rules, the label of the target is final.
@@ -92,7 +89,7 @@ func (r restriction) restrictTarget(b *labels.Builder, shared, own labels.Labels
 	discovered := labels.NewBuilder(shared)
 	own.Range(func(l labels.Label) { discovered.Set(l.Name, l.Value) })
 	if err := r.checkTarget(b, discovered); err != nil {
-		return fmt.Errorf("target %s: %w; %s", b.Get(model.AddressLabel), err, isolationRemedy)
+		return fmt.Errorf("target %s: %w; %s", b.Get(model.AddressLabel), err, translate.IsolationRemedy)
 	}
 
 	b.Set(telemetry.NamespaceLabel, r.namespace)

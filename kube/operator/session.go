@@ -93,6 +93,8 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 			Role:              cfg.Role,
 			Rules:             cfg.Rules,
 			FileAccess:        cfg.FileAccess,
+			Classes:           cfg.Classes,
+			Isolation:         cfg.Isolation,
 			Interval:          cfg.Scrape.Interval,
 			Timeout:           cfg.Scrape.Timeout,
 			SampleLimit:       cfg.Scrape.SampleLimit,

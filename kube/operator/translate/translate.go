@@ -19,7 +19,6 @@
 package translate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -35,13 +34,22 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/divvy-collector/divvy/kube"
 )
+
+// IsolationRemedy ends each error about a restricted object. It also names the chart's value, because
+// the chart writes the argument.
+const IsolationRemedy = "to allow it, add the object's namespace to trusted_namespaces (in the chart: trustedNamespaces)"
 
 // Config holds the settings and defaults that apply to all objects.
 type Config struct {
 	Role       string            // discovery role for services: endpoints or endpointslice
 	Rules      []*relabel.Config // target relabelling rules, applied before the object's own
 	FileAccess bool              // objects may name files of this machine
+
+	Classes   []monitoringv1.ScrapeClass // with distinct names, and at most one default
+	Isolation kube.Isolation             // limits the credentials of classes that objects get
 
 	Interval, Timeout time.Duration // defaults for objects that omit them
 	SampleLimit       uint          // zero: none
@@ -87,7 +95,7 @@ func (t *Translator) Translate(obj runtime.Object, lookup Lookup) (res Result, e
 	}()
 
 	s := newRefStore(lookup)
-	text, err := t.generateConfig(obj, s)
+	text, err := t.generateConfig(obj.DeepCopyObject(), s) // the generator writes the class's files into it
 	res.Refs = s.requested
 	if err != nil {
 		return res, err
@@ -128,7 +136,11 @@ type generatorInput struct {
 
 // validateObject runs the operator's validation, which also loads the references of obj.
 func (t *Translator) validateObject(obj runtime.Object, s *refStore) (generatorInput, error) {
-	in := generatorInput{server: t.newPrometheus(obj)}
+	class, err := t.buildClass(obj)
+	if err != nil {
+		return generatorInput{}, err
+	}
+	in := generatorInput{server: t.newPrometheus(obj, class)}
 
 	// The recorder has room for the one event of the one object.
 	events := operator.NewFakeRecorder(1, in.server)
@@ -168,9 +180,8 @@ func (t *Translator) validateObject(obj runtime.Object, s *refStore) (generatorI
 }
 
 // newPrometheus returns the Prometheus resource to generate a configuration for. It is in the
-// object's namespace, and its only scrape class is the one that the object names, if any. Its
-// settings are the defaults for all objects.
-func (t *Translator) newPrometheus(obj runtime.Object) *monitoringv1.Prometheus {
+// object's namespace, and its settings are the defaults for all objects.
+func (t *Translator) newPrometheus(obj runtime.Object, class monitoringv1.ScrapeClass) *monitoringv1.Prometheus {
 	role := monitoringv1.EndpointsRole
 	if t.conf.Role == "endpointslice" {
 		role = monitoringv1.EndpointSliceRole
@@ -183,26 +194,6 @@ func (t *Translator) newPrometheus(obj runtime.Object) *monitoringv1.Prometheus 
 	p.Spec.ScrapeInterval = toOperatorDuration(t.conf.Interval)
 	p.Spec.ScrapeTimeout = toOperatorDuration(t.conf.Timeout)
 	p.Spec.ArbitraryFSAccessThroughSMs.Deny = !t.conf.FileAccess
-
-	plain := monitoringv1.PrometheusText0_0_4
-	p.Spec.ScrapeClasses = []monitoringv1.ScrapeClass{{
-		Name:                   cmp.Or(scrapeClassOf(obj), "default"),
-		Default:                new(true),
-		FallbackScrapeProtocol: &plain,
-		Relabelings:            buildOriginRules(obj),
-	}}
+	p.Spec.ScrapeClasses = []monitoringv1.ScrapeClass{class}
 	return p
-}
-
-// buildOriginRules returns rules that expose a ScrapeConfig's namespace and name as meta labels to
-// its own rules. The targets of other kinds get such labels from discovery.
-func buildOriginRules(obj runtime.Object) []monitoringv1.RelabelConfig {
-	c, ok := obj.(*monitoringv1alpha1.ScrapeConfig)
-	if !ok {
-		return nil
-	}
-	return []monitoringv1.RelabelConfig{
-		{TargetLabel: "__meta_kubernetes_scrapeconfig_namespace", Replacement: &c.Namespace},
-		{TargetLabel: "__meta_kubernetes_scrapeconfig_name", Replacement: &c.Name},
-	}
 }

@@ -55,26 +55,6 @@ func namespaceOf(obj runtime.Object) string {
 	return m.GetNamespace()
 }
 
-// scrapeClassOf returns the scrape class that an object names; empty: none.
-func scrapeClassOf(obj runtime.Object) string {
-	var name *string
-	switch v := obj.(type) {
-	case *monitoringv1.PodMonitor:
-		name = v.Spec.ScrapeClassName
-	case *monitoringv1.ServiceMonitor:
-		name = v.Spec.ScrapeClassName
-	case *monitoringv1.Probe:
-		name = v.Spec.ScrapeClassName
-	case *monitoringv1alpha1.ScrapeConfig:
-		name = v.Spec.ScrapeClassName
-	}
-
-	if name == nil {
-		return ""
-	}
-	return *name
-}
-
 func toOperatorDuration(d time.Duration) monitoringv1.Duration {
 	return monitoringv1.Duration(model.Duration(d).String())
 }
