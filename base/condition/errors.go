@@ -71,6 +71,8 @@ func Summarise(err error) string {
 // describeLookup omits the text of err, which may have the addresses of the resolver's connection.
 func describeLookup(err *net.DNSError) string {
 	switch {
+	case strings.HasSuffix(err.Name, ".has-no-agent.invalid."): // the Helm chart's address for such a host
+		return "no agent runs on the host"
 	case err.IsNotFound:
 		return "no such host"
 	case err.IsTimeout:

@@ -22,5 +22,6 @@ func TestSummaryOmitsAddressesAndKeepsTheReason(t *testing.T) {
 	f(refused, "connection refused")
 	f(fmt.Errorf("fetch token: %w (attempt: 2)", refused), "fetch token: connection refused (attempt: 2)")
 	f(dial(&net.DNSError{Name: "a", IsNotFound: true}), "no such host")
+	f(dial(&net.DNSError{Name: "a.has-no-agent.invalid."}), "no agent runs on the host")
 	f(Wrap(refused, Condition{Detail: "no server"}), "no server")
 }

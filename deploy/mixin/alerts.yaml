@@ -107,7 +107,8 @@ groups:
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusterpeersmissing'
 
       - alert: DivvyAgentDown
-        expr: up{divvy_role="agent"} == 0
+        # The last sample of a removed Deployment would otherwise count for five minutes.
+        expr: up{divvy_role="agent"} == 0 and present_over_time(up{divvy_role="agent"}[3m])
         for: 5m
         labels:
           severity: critical

@@ -308,6 +308,13 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyAgentDown",alertstate="firing",job="divvy-agent",divvy_role="agent",instance="a",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
+  - name: the pods that scrape the agents are removed while one agent restarts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="divvy-agent",divvy_role="agent",instance="a"}', values: '1x19 0 0'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 25m}
+
   - name: a node that finds no peers
     interval: 1m
     input_series:

@@ -35,7 +35,8 @@ type object struct {
 	Spec     struct {
 		Replicas *int
 		Template struct {
-			Spec struct {
+			Metadata struct{ Labels map[string]string }
+			Spec     struct {
 				Containers []struct {
 					Args []string
 					Env  []struct{ Name, Value string }

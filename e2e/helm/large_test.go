@@ -29,11 +29,26 @@ func TestLargeLayoutRunsEachSourceOnce(t *testing.T) {
 		configs := readConfigs(t, values, large)
 		agent := configs["divvy-agent"]
 
-		if got := listSources(agent + "\n" + configs["divvy-shared"]); !slices.Equal(got, want) {
+		// TestSharedPodsScrapeOnlyTheKubeletsOfMembers covers these.
+		shared := regexp.MustCompile(`prometheus.scrape "(kubelet|cadvisor|probes)"`).ReplaceAllString(configs["divvy-shared"], "")
+
+		if got := listSources(agent + "\n" + shared); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", values, got, want)
 		}
 		if found := regexp.MustCompile(`clustering|aggregate|role += "(pod|endpointslice)"`).FindString(agent); found != "" {
 			t.Errorf("%s: the agent has %s", values, found)
+		}
+	}
+}
+
+// While the layout changes, the shared pods own a part of the members' targets.
+func TestSharedPodsScrapeOnlyTheKubeletsOfMembers(t *testing.T) {
+	config := readConfigs(t, large, "--set=preset=standard")["divvy-shared"]
+	runRuleTests(t, config, "testdata/layout.yaml")
+
+	for _, text := range []string{`scrape "kubelet"`, `scrape "cadvisor"`, `scrape "probes"`, "\"served_hosts\" {\n\ttargets = discovery.relabel.daemon_set."} {
+		if !strings.Contains(config, text) {
+			t.Errorf("the configuration lacks %s", text)
 		}
 	}
 }

@@ -108,3 +108,12 @@ func startDivvy(t *testing.T, files map[string]string, receiver string) {
 	check(t, cmd.Start())
 	t.Cleanup(func() { cmd.Wait() })
 }
+
+func TestSpansGetExternalLabels(t *testing.T) {
+	manifests := render(t, chart, `--set=traces.url=http://traces,externalLabels.cluster=eu"1,externalLabels.team=platform`)
+	config := findObject(t, manifests, "ConfigMap").Data["config.alloy"]
+	if !strings.Contains(config, "[otelcol.processor.transform.external_labels.input]") {
+		t.Error("spans bypass the processor")
+	}
+	runRuleTests(t, config, "testdata/spans.yaml")
+}

@@ -3,7 +3,6 @@ package helm
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -70,23 +69,11 @@ func TestExcludedNamespacesApplyToServicesButNotToAPIServers(t *testing.T) {
 
 func TestRulesOfAPreset(t *testing.T) {
 	files := renderMetricsConfig(t, "preset=minimal,metrics.attachPodLabels={example.org/team},metrics.addToMinimal={node_zfs_.+},"+systemParts)
-	tests, err := os.ReadFile("testdata/preset-rules.yaml")
-	check(t, err)
-
-	dir := t.TempDir()
-	tests = []byte(strings.ReplaceAll(string(tests), "@", "__meta_kubernetes_"))
-	check(t, os.WriteFile(filepath.Join(dir, "config.test.yaml"), tests, 0o644))
 
 	// The labels of discovery would make the expected targets hard to read.
 	endOfRules := regexp.MustCompile(`}\n\ndiscovery.deduplicate `)
 	config := endOfRules.ReplaceAllString(files["config.alloy"], "rule {\nregex = \"__(meta|tmp)_.+\"\naction = \"labeldrop\"\n}\n$0")
-	check(t, os.WriteFile(filepath.Join(dir, "config.alloy"), []byte(config), 0o644))
-
-	cmd := exec.Command(*binary, "test", dir)
-	cmd.Env = append(os.Environ(), "K8S_NODE_NAME=node")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("run divvy test: %v\n%s", err, out)
-	}
+	runRuleTests(t, config, "testdata/preset-rules.yaml")
 }
 
 func TestOnlyReachableSystemPodsAreScraped(t *testing.T) {

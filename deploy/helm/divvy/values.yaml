@@ -28,7 +28,7 @@ excludeNamespaces: []
 # does. kube-system and the release's namespace always may.
 trustedNamespaces: []
 
-# Labels for all series and log lines, such as {cluster: eu-1}.
+# Labels for all series and log lines, and resource attributes for spans, such as {cluster: eu-1}.
 externalLabels: {}
 
 metrics:
@@ -130,7 +130,8 @@ metrics:
   hosts:
     enabled: true
     jobName: "" # node-exporter
-    # Mounts the host's root file system read-only, for node_filesystem_* and node_os_*.
+    # Mounts the host's root file system read-only, for node_filesystem_* and node_os_*. Turn it
+    # off where / is no shared mount, as in Docker Desktop: the pod would not start.
     mountRoot: true
   # Pods with the annotation prometheus.io/scrape: "true", and
   # optionally prometheus.io/port, prometheus.io/path and prometheus.io/scheme.
@@ -154,6 +155,9 @@ metrics:
     # Lets ServiceMonitors name files, as in bearerTokenFile. Anyone who can create one can
     # then obtain divvy's token and any other file of its pods.
     allowArbitraryFileAccess: false
+    # As scrapeClasses of the Prometheus Operator, such as {name: mesh, tlsConfig: {caFile: /certs/ca}}.
+    # Credentials are files; mount them with extraVolumes.
+    scrapeClasses: []
   # divvy's own metrics. The mixin needs them.
   self:
     enabled: true
@@ -190,6 +194,8 @@ logs:
     enabled: true
     # files, api, or auto: files in a DaemonSet, and otherwise api.
     source: auto
+    # On hosts with Docker, the files are links to this directory. Empty: it is not mounted.
+    dockerDirectory: /var/lib/docker/containers
   # job="kubernetes-events"
   events:
     enabled: true
@@ -265,6 +271,9 @@ image:
 # The name of the workload, and the prefix of other names. Empty: the name of the release,
 # with -divvy unless it contains that.
 fullnameOverride: ""
+# The label app.kubernetes.io/name, which selects the pods and cannot change. Empty: divvy, or with
+# fullnameOverride the alias that a parent chart gives to this one.
+nameLabel: ""
 
 controller:
   # daemonset, statefulset or deployment. A DaemonSet mounts directories of the host and runs
@@ -288,6 +297,7 @@ storage:
   # For a StatefulSet. Empty: the default class.
   className: ""
   # A DaemonSet uses NAMESPACE/NAME below this directory. helm uninstall does not delete it.
+  # Empty: an emptyDir, so each new pod sends the log files of its host again.
   hostPath: /var/lib/divvy
 
 # Near its memory limit, divvy rejects new series and large requests.

@@ -7,7 +7,19 @@ metrics:
   auth: {existingSecret: one, usernameKey: u, passwordKey: p, tenantKey: t, caKey: c}
   kubelet: {verifyCertificate: true}
   hosts: {mountRoot: false}
-  monitors: {detect: false, readSecretsIn: [shop], allowArbitraryFileAccess: true}
+  monitors:
+    detect: false
+    readSecretsIn: [shop]
+    allowArbitraryFileAccess: true
+    scrapeClasses:
+      - name: mesh
+        default: true
+        fallbackScrapeProtocol: PrometheusText1.0.0
+        tlsConfig: {caFile: /ca, certFile: /cert, keyFile: /key, insecureSkipVerify: true}
+        authorization: {type: Bearer, credentialsFile: /token}
+        attachMetadata: {node: true}
+        relabelings: [{sourceLabels: [a], targetLabel: camelCase, action: Replace}]
+        metricRelabelings: []
 logs:
   url: https://logs/push
   tenant: shop

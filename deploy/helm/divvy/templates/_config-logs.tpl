@@ -75,6 +75,22 @@ loki.source.file "pods" {
 loki.process "pods" {
 	forward_to = [loki.relabel.pods.receiver]
 
+	// Docker's lines are converted to the format of other runtimes, so that long ones are joined too.
+	stage.match {
+		selector = `{filename!=""} |~ "^[{]"`
+
+		stage.docker { }
+
+		stage.template {
+			source   = "cri"
+			template = `{{ `{{ with .output }}{{ $.timestamp }} {{ $.stream }} {{ if hasSuffix "\n" . }}F{{ else }}P{{ end }} {{ trimSuffix "\n" . }}{{ end }}` }}`
+		}
+
+		stage.output {
+			source = "cri"
+		}
+	}
+
 	stage.cri { }
 }
 

@@ -10,7 +10,11 @@ scrape_interval = {{ quote .Values.metrics.scrapeInterval }}
 {{- end -}}
 
 {{- define "divvy.config.kubelets" -}}
-{{- if or .Parts.kubelet .Parts.cadvisor }}
+{{- $parts := empty .Parts.watchesAgents | ternary .Parts .Parts.ofAgents }}
+{{- if or $parts.kubelet $parts.cadvisor }}
+{{- if .Parts.watchesAgents }}
+{{- include "divvy.config.kubeletsOfMembers" . }}
+{{- else }}
 discovery.kubernetes "nodes" {
 	role = "node"
 	{{- if .Parts.agent }}
@@ -30,8 +34,9 @@ discovery.relabel "nodes" {
 		target_label  = "node"
 	}
 }
+{{- end }}
 {{- range $label := list "kubelet" "cadvisor" "probes" }}
-{{- if get $.Parts $label }}
+{{- if get $parts $label }}
 {{- $part := eq $label "cadvisor" | ternary "cadvisor" "kubelet" }}
 {{- $path := eq $label "kubelet" | ternary "/metrics" (print "/metrics/" $label) }}
 {{- $targets := "nodes" }}
@@ -206,6 +211,24 @@ prometheus.scrape "annotated_pods" {
 {{- end }}
 {{- end -}}
 
+{{/* The block for a scrape class of the Prometheus Operator, which is the argument. Only the names differ. */}}
+{{- define "divvy.config.scrapeClass" -}}
+{{- $blocks := dict "relabelings" "relabel_rule" "metricRelabelings" "metric_relabel_rule" -}}
+{{- $json := toJson . -}}
+{{- range $key := regexFindAll `"\w+":` $json -1 -}}
+{{- $name := trimAll `":` $key -}}
+{{- $json = replace $key (get $blocks $name | default (snakecase $name) | printf "%q:") $json -}}
+{{- end -}}
+
+{{- $settings := dict -}}
+{{- range $name, $value := fromJson $json -}}
+{{- if $value -}}{{- /* an empty list would become an argument */ -}}
+{{- $_ := set $settings $name $value -}}
+{{- end -}}
+{{- end -}}
+{{ include "divvy.config.block" (list "scrape_class" $settings "") | include "divvy.config.indent" }}
+{{- end -}}
+
 {{- define "divvy.config.monitors" -}}
 {{- range $kind := .Parts.monitors }}
 
@@ -233,6 +256,9 @@ prometheus.operator.{{ $kind }} "all" {
 	{{- if ne $kind "probes" }}
 	{{- include "divvy.config.dropCovered" $ }}
 	{{- include "divvy.config.attachPodLabels" $ }}
+	{{- end }}
+	{{- range $.Values.metrics.monitors.scrapeClasses }}
+	{{- include "divvy.config.scrapeClass" . }}
 	{{- end }}
 
 	scrape {

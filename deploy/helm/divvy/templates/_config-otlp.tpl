@@ -1,13 +1,17 @@
 {{/*
 The steps of OTLP. A step exists only if a value needs it:
 
-  the receiver, k8sattributes, filter, transform (only for metrics), the exporters
+  the receiver, k8sattributes, filter, transform (for metrics and traces), the exporters
 */}}
 {{- define "divvy.config.otlp" -}}
 {{- if .Parts.otlp }}
 {{- $exporters := dict "metrics" "otelcol.exporter.prometheus.otlp.input" "logs" "otelcol.exporter.loki.otlp.input" "traces" (include "divvy.tracesInputs" .) }}
 {{- if .Values.metrics.tenantLabel }}
 {{- $_ := set $exporters "metrics" "otelcol.processor.transform.otlp_namespace.input" }}
+{{- end }}
+{{- $labelsSpans := and .Values.traces.url .Values.externalLabels }}
+{{- if $labelsSpans }}
+{{- $_ := set $exporters "traces" "otelcol.processor.transform.external_labels.input" }}
 {{- end }}
 {{- $filter := empty .Values.excludeNamespaces | ternary "" "otelcol.processor.filter.otlp_namespaces.input" }}
 {{- $first := ternary "otelcol.processor.k8sattributes.otlp.input" $filter .Parts.podMetadata }}
@@ -68,6 +72,9 @@ otelcol.exporter.prometheus "otlp" {
 	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 }
 {{- end }}
+{{- if $labelsSpans }}
+{{ include "divvy.config.spanLabels" . }}
+{{- end }}
 {{- if .Values.logs.url }}
 
 otelcol.exporter.loki "otlp" {
@@ -108,6 +115,24 @@ otelcol.processor.transform "otlp_namespace" {
 {{ end }}
 	output {
 		metrics = [otelcol.exporter.prometheus.otlp.input]
+	}
+}
+{{- end -}}
+
+{{/* Adds externalLabels to the resources of spans. As in series, the sender's value takes precedence. */}}
+{{- define "divvy.config.spanLabels" }}
+otelcol.processor.transform "external_labels" {
+	trace_statements {
+		context    = "resource"
+		statements = [
+			{{- range $name, $value := .Values.externalLabels }}
+			{{ printf "set(resource.attributes[%q], %q) where resource.attributes[%[1]q] == nil" $name $value | quote }},
+			{{- end }}
+		]
+	}
+
+	output {
+		traces = [{{ include "divvy.tracesInputs" . }}]
 	}
 }
 {{- end -}}

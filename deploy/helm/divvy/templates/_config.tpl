@@ -4,7 +4,7 @@ of the configuration language. The templates of the parts get the context with P
 */}}
 {{- define "divvy.config" -}}
 {{- $parts := include "divvy.parts" . | fromYaml -}}
-{{- $context := dict "Values" .Values "Release" .Release "Files" .Files "Parts" $parts -}}
+{{- $context := dict "Values" .Values "Release" .Release "Chart" .Chart "Files" .Files "Parts" $parts -}}
 {{- $_ := set $context "Endpoints" (include "divvy.endpoints" . | fromJsonArray) -}}
 
 {{- range $signal, $values := pick .Values "metrics" "logs" -}}

@@ -12,8 +12,16 @@
 {{ .Release.Namespace }}:{{ include "divvy.name" . }}
 {{- end -}}
 
+{{/*
+Two aliases in one release must select different pods, and need fullnameOverride for different names.
+A single alias without that keeps its selector, which Kubernetes does not allow to change.
+*/}}
+{{- define "divvy.nameLabel" -}}
+{{ .Values.nameLabel | default (empty .Values.fullnameOverride | ternary "divvy" .Chart.Name) }}
+{{- end -}}
+
 {{- define "divvy.selector" -}}
-app.kubernetes.io/name: divvy
+app.kubernetes.io/name: {{ include "divvy.nameLabel" . | toYaml }}
 app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end -}}
 

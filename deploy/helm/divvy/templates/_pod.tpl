@@ -98,9 +98,12 @@ runAsUser: 0
 runAsGroup: 0
 {{- else }}
 runAsNonRoot: true
+{{- /* OpenShift assigns these itself, and rejects others. */}}
+{{- if not (.Capabilities.APIVersions.Has "security.openshift.io/v1") }}
 runAsUser: 65532
 runAsGroup: 65532
 fsGroup: 65532
+{{- end }}
 {{- end }}
 seccompProfile:
   type: RuntimeDefault

@@ -90,6 +90,22 @@
 {{- end }}
 {{- end -}}
 
+{{/* Empty if the second rules can watch all resources of the first. Arguments: both, as text. */}}
+{{- define "divvy.exceedsRules" -}}
+{{- $watched := list -}}
+{{- range last . | fromYamlArray -}}
+{{- if has "watch" .verbs -}}
+{{- $watched = concat $watched .resources -}}
+{{- end -}}
+{{- end -}}
+
+{{- range first . | fromYamlArray -}}
+{{- range .resources -}}
+{{- if not (has . $watched) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "divvy.podRules" -}}
 - apiGroups: [""]
   resources: [pods]

@@ -2,6 +2,9 @@
 {{- define "divvy.pod.hostDirectories" -}}
 {{- if .Parts.logFiles }}
 pod-logs: {host: /var/log/pods, mount: /var/log/pods}
+{{- with dig "dockerDirectory" "/var/lib/docker/containers" .Values.logs.pods }}
+docker-logs: {host: {{ quote . }}, mount: {{ quote . }}}
+{{- end }}
 {{- end }}
 {{- if .Parts.hosts }}
 host-proc: {host: /proc, mount: /host/proc}
@@ -84,12 +87,12 @@ items:
 - name: config
   configMap:
     name: {{ include "divvy.name" . }}{{ include "divvy.roleSuffix" . }}
-{{- if .Parts.daemonSet }}
+{{- if and .Parts.daemonSet .Values.storage.hostPath }}
 - name: data
   hostPath:
     path: {{ list .Values.storage.hostPath .Release.Namespace (include "divvy.name" .) | join "/" | clean | quote }}
     type: DirectoryOrCreate
-{{- else if eq .Values.controller.type "deployment" }}
+{{- else if ne .Values.controller.type "statefulset" }}
 - name: data
   emptyDir:
     sizeLimit: {{ .Values.storage.size }}

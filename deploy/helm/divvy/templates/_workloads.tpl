@@ -75,7 +75,7 @@ Each has a ConfigMap of its own, so that a pod of the other layout keeps its con
 {{- else -}}
 {{- $parts = omit $all "kubelet" "cadvisor" "probes" "hosts" "logFiles" -}}
 {{- $_ := set $parts "shared" true -}}
-{{- $_ := set $parts "ofAgents" (dict "kubelet" $all.kubelet "cadvisor" $all.cadvisor "hosts" .Values.metrics.hosts.enabled) -}}
+{{- $_ := set $parts "ofAgents" (dict "kubelet" $all.kubelet "cadvisor" $all.cadvisor "probes" $all.probes "hosts" .Values.metrics.hosts.enabled) -}}
 {{- end -}}
 {{- toYaml $parts -}}
 {{- end -}}
@@ -121,7 +121,7 @@ discovery.kubernetes "hosts" {
 		label = "{{ range $name, $value := .Values.agents.nodeSelector }}{{ $name }}={{ $value }},{{ end }}eks.amazonaws.com/compute-type!=fargate,type!=virtual-kubelet"
 	}
 }
-{{- range $label, $targets := dict "all_hosts" "discovery.kubernetes.hosts.targets" "served_hosts" "discovery.relabel.agents.output" }}
+{{- range $label, $targets := dict "all_hosts" "discovery.kubernetes.hosts.targets" "served_hosts" "discovery.relabel.daemon_set.output" }}
 
 discovery.relabel "{{ $label }}" {
 	targets = {{ $targets }}
@@ -138,6 +138,19 @@ discovery.relabel "absent_agents" {
 }
 {{- end -}}
 
+{{/* The targets of divvy.config.kubelets in the shared pods. */}}
+{{- define "divvy.config.kubeletsOfMembers" }}
+// Empty unless the layout is changing. Hosts that are members then leave some kubelets to these pods.
+discovery.relabel "nodes" {
+	targets = discovery.relabel.daemon_set.output
+	{{- $hostIP := list "__meta_kubernetes_pod_host_ip" }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (prepend $hostIP "__meta_kubernetes_pod_label_divvy_role") "regex" ";.+" "action" "keep") }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" $hostIP "target_label" "__address__" "replacement" "${1}:10250") }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" $hostIP "regex" "(.*:.*)" "target_label" "__address__" "replacement" "[${1}]:10250") }}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "instance") "target_label" "node") }}
+}
+{{- end -}}
+
 {{- define "divvy.config.agents" -}}
 {{- if .Parts.watchesAgents }}
 discovery.kubernetes "agents" {
@@ -149,14 +162,20 @@ discovery.kubernetes "agents" {
 
 	selectors {
 		role  = "pod"
-		label = "divvy/role=agent,app.kubernetes.io/instance={{ .Release.Name }}"
+		label = "divvy/role!=shared,app.kubernetes.io/name={{ include "divvy.nameLabel" . }},app.kubernetes.io/instance={{ .Release.Name }}"
 	}
 }
 
-discovery.relabel "agents" {
+// While the layout changes, some of these pods are members of the cluster.
+discovery.relabel "daemon_set" {
 	targets = discovery.kubernetes.agents.targets
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_container_port_number") "regex" "12345" "action" "keep") }}
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_node_name") "target_label" "instance") }}
+}
+
+discovery.relabel "agents" {
+	targets = discovery.relabel.daemon_set.output
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_label_divvy_role") "regex" "agent" "action" "keep") }}
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_namespace") "target_label" "namespace") }}
 	{{- include "divvy.config.ruleBlock" (dict "replacement" "agent" "target_label" "divvy_role") }}
 }

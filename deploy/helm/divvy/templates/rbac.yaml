@@ -21,6 +21,8 @@ metadata:
 {{- else }}
 {{- $clusterRules = print $clusterRules $namespacedRules }}
 {{- end }}
+{{- $systemRules := include "divvy.systemRules" $parts }}
+{{- $needsSystemRole := include "divvy.exceedsRules" (list $systemRules $clusterRules) }}
 {{- with .Values.rbac.extraRules }}
 {{- $clusterRules = print $clusterRules "\n# For further components.\n" (toYaml .) }}
 {{- end }}
@@ -36,7 +38,10 @@ metadata:
 {{- include "divvy.role" (list . (print $name ":apiserver") "default" (include "divvy.endpointRules" .)) }}
 {{- end }}
 
-{{- include "divvy.role" (list . (print $name ":system") "kube-system" (include "divvy.systemRules" $parts)) }}
+{{- /* GKE Autopilot allows no objects in kube-system. */}}
+{{- if $needsSystemRole }}
+{{- include "divvy.role" (list . (print $name ":system") "kube-system" $systemRules) }}
+{{- end }}
 
 {{- if $parts.monitors }}
 {{- range .Values.metrics.monitors.readSecretsIn }}

@@ -29,7 +29,7 @@ spec:
   tolerations: [{operator: Exists, effect: NoSchedule}]
   {{- end }}
   securityContext:
-    {{- include "divvy.pod.securityContext" (dict "Values" $v "Parts" dict) | trim | nindent 4 }}
+    {{- include "divvy.pod.securityContext" (dict "Values" $v "Capabilities" .Capabilities "Parts" dict) | trim | nindent 4 }}
   containers:
     - name: validate
       {{- include "divvy.pod.image" . | nindent 6 }}
