@@ -9,4 +9,4 @@ tests:
         "scopeSpans": [{"spans": [{"name": "GET"}]}]
       }]}
     output: |
-      span name="GET" resource.cluster="eu\"1" resource.team="own"
+      span name="GET" resource.attributes.cluster="eu\"1" resource.attributes.team="own"
