@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -74,7 +75,7 @@ func (r Reply) IsMisdirected() bool {
 		return true
 	}
 
-	text := strings.ToLower(strings.TrimLeft(r.Text, "\ufeff \t\r\n"))
+	text := strings.ToLower(strings.TrimSpace(charset.Text(r.Text)))
 	contains := func(s string) bool { return strings.Contains(text, s) }
 	if strings.HasPrefix(text, "<") {
 		return strings.HasPrefix(text, "<!--") || slices.ContainsFunc(htmlTags, contains)

@@ -75,7 +75,7 @@ func newImportContent(content string) importContent {
 	if content == "" {
 		return importContent{}
 	}
-	return importContent{files: map[string][]byte{"": []byte(content)}}
+	return importContent{files: map[string][]byte{"": textfile.Text([]byte(content))}}
 }
 
 // withDefaultName returns i with its unnamed file, if any, named after the import block id.

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/gitclone"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -118,7 +118,7 @@ func (a gitArguments) buildSource() (gitclone.Source, error) {
 		if text != "" || file == "" {
 			return []byte(text)
 		}
-		content, err := os.ReadFile(file)
+		content, err := charset.ReadStream(file)
 		errs = append(errs, err)
 		return content
 	}

@@ -5,11 +5,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // Options are the arguments of the http block. The zero value is plain HTTP without authentication.
@@ -186,7 +187,7 @@ func (t *TLSOptions) loadConfig() (*tls.Config, error) {
 // textOrFile returns text, or the content of file if that is set.
 func textOrFile(text, file string) ([]byte, error) {
 	if file != "" {
-		return os.ReadFile(file)
+		return charset.ReadStream(file)
 	}
 	return []byte(text), nil
 }

@@ -12,8 +12,8 @@ import (
 // maxFileSize limits reads, in case a path names a log file or a device.
 const maxFileSize = 64 << 20
 
-// ReadFile returns the raw content of a file, to be passed to Decode. It rejects pipes and devices,
-// which may block or never end, and files larger than 64 MiB.
+// ReadFile returns the Text of a file. It rejects pipes and devices, which may block or never end,
+// and files larger than 64 MiB.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -33,6 +33,12 @@ var errTooLarge = fmt.Errorf("it is larger than the limit of %d MiB", maxFileSiz
 
 // ReadStream is like ReadFile, but also reads pipes and devices.
 func ReadStream(path string) ([]byte, error) {
+	content, err := ReadBytes(path)
+	return Text(content), err
+}
+
+// ReadBytes is like ReadStream, but returns the content as it is stored.
+func ReadBytes(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -55,15 +61,8 @@ func NameFile(path string, err error) error {
 	return &fs.PathError{Op: "read", Path: path, Err: err}
 }
 
-// ReadSecret returns the token or password in a file, without a byte order mark and surrounding space.
+// ReadSecret returns the token or password in a file, without surrounding space.
 func ReadSecret(path string) (string, error) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		return "", err
-	}
-
-	if decoded, err := Decode(content); err == nil { // a password need not be text
-		content = decoded
-	}
-	return strings.TrimSpace(string(content)), nil
+	content, err := ReadStream(path)
+	return strings.TrimSpace(string(content)), err
 }

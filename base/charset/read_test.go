@@ -34,3 +34,24 @@ func TestReadFileAcceptsOnlyRegularFiles(t *testing.T) {
 	f(os.DevNull, "not a file")
 	f(filepath.Join(dir, "none"), "no such file")
 }
+
+func TestSecretsAreReadAsAnEditorShowsThem(t *testing.T) {
+	f := func(content, want string) {
+		t.Helper()
+		path := filepath.Join(t.TempDir(), "secret")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadSecret(path); got != want || err != nil {
+			t.Errorf("%q is read as %q, %v; want %q", content, got, err, want)
+		}
+	}
+	f("é\n", "é")
+	f("\xef\xbb\xbfé\r\n", "é")
+	f("\xff\xfe\xe9\x00\r\x00\n\x00", "é")
+	f("\xfe\xff\x00\xe9\x00\n", "é")
+	f("\xff\xfe", "")
+	f("", "")
+	f("a", "a")
+	f("Z\xfcrich", "Z\xfcrich")
+}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // A role determines how the content of a file is checked.
@@ -108,7 +110,7 @@ func (f credentialFile) read() ([]byte, error) {
 		return nil, fmt.Errorf("%s is missing or not a regular file", f.path)
 	}
 
-	content, err := os.ReadFile(f.path)
+	content, err := charset.ReadStream(f.path)
 	switch {
 	case err != nil:
 		return nil, err

@@ -12,7 +12,8 @@ import (
 // the request, because a token may be revoked before it expires.
 func NewClient(cfg config.HTTPClientConfig, name string, options ...config.HTTPClientOption) (*http.Client, error) {
 	cfg.OAuth2 = guardTokenRequests(cfg.OAuth2)
-	options = append(slices.Clip(options), config.WithNewTLSConfigFunc(buildTLSConfig))
+	referToSecretFiles(&cfg)
+	options = append(slices.Clip(options), config.WithNewTLSConfigFunc(buildTLSConfig), config.WithSecretManager(secretFiles{}))
 	client, err := config.NewClientFromConfig(cfg, name, options...)
 	if err != nil {
 		return nil, err

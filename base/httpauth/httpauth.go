@@ -4,20 +4,20 @@
 package httpauth
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/prometheus/common/config"
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // Credentials are the current TLS configuration and header fields. They are immutable.
@@ -34,9 +34,8 @@ type Source struct {
 
 	mu       sync.Mutex
 	contents map[string]string // by path
-	buffer   bytes.Buffer
-	tls      *tls.Config  // nil: outdated
-	current  *Credentials // nil: outdated
+	tls      *tls.Config       // nil: outdated
+	current  *Credentials      // nil: outdated
 }
 
 // New returns a Source, or nil if cfg needs net/http.
@@ -124,19 +123,13 @@ func (s *Source) Load() (_ *Credentials, err error) {
 
 // readFile updates the content of a file, and discards the values that depend on an older one.
 func (s *Source) readFile(path string) error {
-	f, err := os.Open(path)
+	content, err := charset.ReadSecret(path)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 
-	s.buffer.Reset()
-	if _, err := s.buffer.ReadFrom(f); err != nil {
-		return err
-	}
-
-	if content := bytes.TrimSpace(s.buffer.Bytes()); s.contents[path] != string(content) {
-		s.contents[path] = string(content)
+	if s.contents[path] != content {
+		s.contents[path] = content
 		s.current = nil
 		if slices.Contains(listTLSFiles(s.cfg.TLSConfig), path) {
 			s.tls = nil

@@ -28,13 +28,17 @@ import (
 //go:linkname defaultClientOptions github.com/prometheus/common/config.defaultHTTPClientOptions
 var defaultClientOptions byte
 
-// ConfigureLibraries applies SetCipherSuites and CheckRedirect to every client of prometheus/common,
-// and CheckRedirect to http.DefaultTransport and its clones. Call it before the first client is created.
+// ConfigureLibraries applies SetCipherSuites, CheckRedirect and charset.ReadSecret to every client of
+// prometheus/common, and CheckRedirect to http.DefaultTransport and its clones. Call it before the first
+// client is created.
 func ConfigureLibraries() {
 	// The option is a function that changes a struct of an unexported type.
 	option := reflect.ValueOf(config.WithNewTLSConfigFunc(prepareLibraryClient))
 	defaults := reflect.NewAt(option.Type().In(0).Elem(), unsafe.Pointer(&defaultClientOptions))
 	option.Call([]reflect.Value{defaults})
+
+	manager := defaults.Elem().FieldByName("secretManager")
+	reflect.NewAt(manager.Type(), manager.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(secretFiles{}))
 
 	if t, ok := http.DefaultTransport.(*http.Transport); ok {
 		t.Proxy = guardProxy(t.Proxy)
@@ -54,6 +58,7 @@ func prepareLibraryClient(ctx context.Context, c *config.TLSConfig, options ...c
 
 		setProxyFunc(&cfg.ProxyConfig, guardProxy(excludeByName(cfg.Proxy())))
 		cfg.OAuth2 = guardTokenRequests(cfg.OAuth2)
+		referToSecretFiles(cfg)
 	}
 	return buildTLSConfig(ctx, c, options...)
 }

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // A Secret is the text from which keys are derived.
@@ -38,10 +40,8 @@ var misplacedKeyword = regexp.MustCompile(`(?i)accept\s*:|\n\s*accept[ =]`)
 func (l List) FindSlip() string {
 	for _, secret := range l {
 		switch text := string(secret); {
-		case strings.HasPrefix(text, "\ufeff"):
+		case charset.Text(text) != text:
 			return "a byte-order mark"
-		case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
-			return "the encoding UTF-16"
 		case comment.MatchString(text):
 			return "a comment"
 		}

@@ -40,7 +40,7 @@ func TestSlipsAreNamed(t *testing.T) {
 		first:                 "",
 		"#" + first:           "",
 		"\ufeff" + first:      "a byte-order mark",
-		"\xff\xfe" + first:    "the encoding UTF-16",
+		"\xff\xfe" + first:    "a byte-order mark",
 		"# rotated\n" + first: "a comment",
 		first + " # rotated":  "a comment",
 	} {

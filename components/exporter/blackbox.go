@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/prometheus/blackbox_exporter/prober"
 	"github.com/prometheus/common/promslog"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -75,7 +75,7 @@ func (a *blackboxArguments) buildTargets() ([]exportercore.Target, error) {
 func openBlackbox(env component.Env, a blackboxArguments) (*exportercore.Source, error) {
 	text := a.Config.Value
 	if a.ConfigFile != "" {
-		b, err := os.ReadFile(a.ConfigFile)
+		b, err := charset.ReadStream(a.ConfigFile)
 		if err != nil {
 			return nil, fmt.Errorf("read config_file: %w", err)
 		}

@@ -92,7 +92,7 @@ func (a *elasticsearchArguments) newClient() (*http.Client, error) {
 	if b := a.BasicAuth; b != nil {
 		var password config.SecretReader = config.NewInlineSecret(string(b.Password))
 		if b.PasswordFile != "" {
-			password = config.NewFileSecret(b.PasswordFile)
+			password = httpauth.SecretFile(b.PasswordFile)
 		}
 		t = config.NewBasicAuthRoundTripper(config.NewInlineSecret(b.Username), password, t)
 	}

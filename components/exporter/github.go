@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
-	"strings"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/github"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -91,11 +90,11 @@ func (a *githubArguments) buildConfig() (github.Config, error) {
 	case a.isApp():
 		config.App = &github.App{ID: a.AppID, InstallationID: a.InstallationID, KeyFile: a.AppKeyFile, RateLimit: a.RateLimit}
 	case a.TokenFile != "":
-		token, err := os.ReadFile(a.TokenFile)
+		token, err := charset.ReadSecret(a.TokenFile)
 		if err != nil {
 			return github.Config{}, fmt.Errorf("read api_token_file: %w", err)
 		}
-		config.Token = strings.TrimSpace(string(token))
+		config.Token = token
 	}
 	return config, nil
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/kafkalogin"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/kafka"
@@ -148,7 +148,7 @@ func (a *kafkaArguments) loadConfig(log *slog.Logger) (c kafka.Config, err error
 func (a *kafkaArguments) loadTLS(log *slog.Logger) (*tls.Config, error) {
 	c := &tls.Config{ServerName: a.TLSServerName, InsecureSkipVerify: a.SkipVerify}
 	if a.CAFile != "" {
-		pem, err := os.ReadFile(a.CAFile)
+		pem, err := charset.ReadStream(a.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("read ca_file: %w", err)
 		}
@@ -160,8 +160,8 @@ func (a *kafkaArguments) loadTLS(log *slog.Logger) (*tls.Config, error) {
 		return c, nil
 	}
 
-	certPEM, certErr := os.ReadFile(a.CertFile)
-	keyPEM, keyErr := os.ReadFile(a.KeyFile)
+	certPEM, certErr := charset.ReadStream(a.CertFile)
+	keyPEM, keyErr := charset.ReadStream(a.KeyFile)
 	if certErr != nil && keyErr != nil { // Alloy accepts this, too
 		log.Warn("cannot read cert_file and key_file; connecting without a certificate", "err", errors.Join(certErr, keyErr))
 		return c, nil

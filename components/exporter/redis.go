@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -138,15 +138,15 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 	}
 
 	if a.PasswordFile != "" {
-		text, err := os.ReadFile(a.PasswordFile)
+		password, err := charset.ReadSecret(a.PasswordFile)
 		if err != nil {
 			return o, fmt.Errorf("read redis_password_file: %w", err)
 		}
-		o.Password = strings.TrimSpace(string(text))
+		o.Password = password
 	}
 
 	if a.PasswordMapFile != "" {
-		text, err := os.ReadFile(a.PasswordMapFile)
+		text, err := charset.ReadStream(a.PasswordMapFile)
 		if err == nil {
 			err = json.Unmarshal(text, &o.PasswordMap)
 		}
@@ -160,7 +160,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 		paths = strings.Split(a.ScriptPath, ",")
 	}
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
+		text, err := charset.ReadStream(path)
 		if err != nil {
 			return o, fmt.Errorf("read script: %w", err)
 		}

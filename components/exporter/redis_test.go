@@ -41,7 +41,7 @@ func TestRedisExportsServerMetrics(t *testing.T) {
 	runRedisCommands(t, "default:hush@"+address, "SET orders:1 7", "SET a,b 1", "XADD log * a 1")
 	dir := t.TempDir()
 	script, password := filepath.Join(dir, "a.lua"), filepath.Join(dir, "password")
-	for path, text := range map[string]string{script: `return {"answer", "42"}`, password: "hush\n"} {
+	for path, text := range map[string]string{script: `return {"answer", "42"}`, password: "\ufeffhush\r\n"} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
 	address := startRedis(t, "--requirepass", "hush", "--unixsocket", socket, "--user", "me", "on", ">mine", "~*", "+@all")
 	runRedisCommands(t, "default:hush@"+address+"/3", "SET k 3")
 	for path, text := range map[string]string{
-		passwords: fmt.Sprintf(`{"redis://%s": "hush", "redis://me@%[1]s": "mine"}`, address),
+		passwords: "\ufeff" + fmt.Sprintf(`{"redis://%s": "hush", "redis://me@%[1]s": "mine"}`, address),
 		script:    `return {"k", redis.call("GET", "k") or "0"}`,
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

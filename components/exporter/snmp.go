@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/snmp_exporter/config"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/snmp"
@@ -107,7 +107,7 @@ func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	text := []byte(a.Config.Value)
 	if a.ConfigFile != "" {
 		var err error
-		if text, err = os.ReadFile(a.ConfigFile); err != nil {
+		if text, err = charset.ReadStream(a.ConfigFile); err != nil {
 			return nil, fmt.Errorf("read config_file: %w", err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"os"
 	"strconv"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/components/exporter/exportercore"
 	"github.com/divvy-collector/divvy/exporters/statsd"
@@ -113,7 +113,7 @@ func (a *statsdArguments) loadSettings() (statsd.Settings, error) {
 	}
 
 	if a.MappingFile != "" {
-		text, err := os.ReadFile(a.MappingFile)
+		text, err := charset.ReadStream(a.MappingFile)
 		if err != nil {
 			return s, fmt.Errorf("read mapping_config_path: %w", err)
 		}

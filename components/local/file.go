@@ -117,7 +117,7 @@ func (f *localFile) exportContent(a localFileArguments) error {
 	}
 
 	f.accessed.SetToCurrentTime()
-	value := alloytypes.OptionalSecret{IsSecret: a.IsSecret, Value: filewatch.Text(content)}
+	value := alloytypes.OptionalSecret{IsSecret: a.IsSecret, Value: string(content)}
 	f.out.Publish(adapter.ContentExport{Content: value}, "read file")
 	return nil
 }

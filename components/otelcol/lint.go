@@ -66,7 +66,7 @@ func (k *kind) lintHeaders(arguments any) (found []component.ArgumentError) {
 		if h.ValueFile == nil {
 			continue
 		}
-		if err := args.CheckSecretFile("value_file", *h.ValueFile, true); err != nil {
+		if err := args.CheckUndecodedTokenFile("value_file", *h.ValueFile); err != nil {
 			report(err.Error())
 		}
 	}

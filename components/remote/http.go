@@ -17,7 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/base/filewatch"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
@@ -197,7 +197,7 @@ func fetchBody(client *http.Client, req *http.Request) (string, error) {
 	case len(body) > maxRemoteBytes:
 		return "", fmt.Errorf("response is longer than %d bytes", maxRemoteBytes)
 	}
-	return strings.TrimSpace(filewatch.Text(body)), nil
+	return strings.TrimSpace(charset.Text(string(body))), nil
 }
 
 // Health reports the outcome of the last poll.

@@ -23,7 +23,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/cell"
-	"github.com/divvy-collector/divvy/base/filewatch"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/httpauth"
 	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -227,7 +227,7 @@ func (r *remoteS3) pollOnce(ctx context.Context, p *s3Poll) error {
 	}
 
 	p.etag = resp.Header.Get("ETag")
-	content := alloytypes.OptionalSecret{IsSecret: p.args.IsSecret, Value: filewatch.Text(body)}
+	content := alloytypes.OptionalSecret{IsSecret: p.args.IsSecret, Value: charset.Text(string(body))}
 	r.out.Publish(adapter.ContentExport{Content: content}, "polled")
 	return nil
 }

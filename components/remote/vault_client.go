@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/httpauth"
 )
 
@@ -134,7 +135,7 @@ func readVaultTLS() (config.TLSConfig, error) {
 func readAuthorities(dir string) (string, error) {
 	var all []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
-		text, readErr := os.ReadFile(filepath.Join(dir, name))
+		text, readErr := charset.ReadStream(filepath.Join(dir, name))
 		if readErr == nil { // it fails for a directory
 			all = append(all, string(text))
 		}
@@ -286,13 +287,13 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 			return vaultToken{}, err
 		}
 	case a.Kubernetes != nil:
-		jwt, err := os.ReadFile(cmp.Or(a.Kubernetes.File, "/var/run/secrets/kubernetes.io/serviceaccount/token"))
+		jwt, err := charset.ReadSecret(cmp.Or(a.Kubernetes.File, "/var/run/secrets/kubernetes.io/serviceaccount/token"))
 		if err != nil {
 			return vaultToken{}, err
 		}
 		r = vaultRequest{
 			path: "auth/" + cmp.Or(a.Kubernetes.Mount, "kubernetes") + "/login",
-			body: map[string]string{"role": a.Kubernetes.Role, "jwt": strings.TrimSpace(string(jwt))},
+			body: map[string]string{"role": a.Kubernetes.Role, "jwt": jwt},
 		}
 	case a.LDAP != nil:
 		r = vaultRequest{

@@ -7,15 +7,16 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // resolve returns s with the Value that is compared, which does not change when a credential of the same
 // account is renewed.
 func (s Setting) resolve() Setting {
 	if s.File != "" {
-		content, err := readRegularFile(s.File)
+		content, err := charset.ReadFile(s.File) // a pipe could block, or lose its content to this read
 		if err != nil {
 			s.Value = rand.Text() // it could be anyone's, so it equals no other
 			return s
@@ -34,14 +35,6 @@ func (s Setting) resolve() Setting {
 		s.Value = readLastingClaims(s.Value)
 	}
 	return s
-}
-
-// readRegularFile does not read a pipe, which could block, or take the content from the client.
-func readRegularFile(name string) ([]byte, error) {
-	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return nil, os.ErrNotExist
-	}
-	return os.ReadFile(name)
 }
 
 // readCertificateNames returns the names in the first certificate, or text if it has none.

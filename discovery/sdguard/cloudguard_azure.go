@@ -14,6 +14,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // guardAzure removes null values from responses: the discoverer dereferences each tag and each IP
@@ -51,7 +53,7 @@ func removeNullsFromBody(resp *http.Response) {
 		return
 	}
 
-	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\uFEFF"))))
+	decoder := json.NewDecoder(bytes.NewReader(charset.Text(body)))
 	decoder.UseNumber()
 	var value any
 	if decoder.Decode(&value) != nil {

@@ -63,8 +63,7 @@ func (c fileCache) readFile(name string) *outline.File {
 
 	c.disk[name] = nil
 	if content, err := charset.ReadFile(name); err == nil {
-		// Editors do not count a byte-order mark as a character.
-		c.disk[name] = outline.Read(name, strings.TrimPrefix(string(content), "\uFEFF"))
+		c.disk[name] = outline.Read(name, string(content))
 	}
 	return c.disk[name]
 }

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"strconv"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // An App is an installation of a GitHub app.
@@ -66,7 +67,7 @@ func (c *Client) refreshToken(ctx context.Context) error {
 
 // signJWT returns the app's credentials. Their times allow for a difference between the clocks.
 func (a *App) signJWT(now time.Time) (string, error) {
-	text, err := os.ReadFile(a.KeyFile)
+	text, err := charset.ReadStream(a.KeyFile)
 	if err != nil {
 		return "", err
 	}

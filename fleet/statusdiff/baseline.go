@@ -12,26 +12,20 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet"
 )
 
 // Parse decodes the output of divvy fleet status --json, of any version.
 func Parse(data []byte) (*fleet.Status, error) {
-	// Windows PowerShell redirects output as UTF-16.
-	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	if err != nil {
-		return nil, err
-	}
+	data = charset.Text(data) // Windows PowerShell redirects output as UTF-16
 	if len(bytes.TrimSpace(data)) == 0 {
 		return nil, errors.New("it is empty")
 	}
 
 	var f fleet.Status
-	err = json.Unmarshal(data, &f)
+	err := json.Unmarshal(data, &f)
 	if !json.Valid(data) {
 		return nil, fmt.Errorf("it is not JSON: %w", err)
 	}

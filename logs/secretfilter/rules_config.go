@@ -4,12 +4,13 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"os"
 	"regexp/syntax"
 	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // embedded are the rules of gitleaks v8.30.1: see gitleaks.LICENSE.
@@ -78,7 +79,7 @@ const maxExtendDepth = 2
 
 // readConfig reads a file and the files that it extends.
 func readConfig(name string, depth int) (*configFile, error) {
-	text, err := os.ReadFile(name)
+	text, err := charset.ReadStream(name)
 	if err != nil {
 		return nil, fmt.Errorf("read rules: %w", err)
 	}

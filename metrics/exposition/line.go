@@ -298,10 +298,7 @@ func newSyntaxError(expected string, rest []byte) error {
 		rest = rest[:end+1]
 	}
 
-	switch {
-	case bytes.HasPrefix(rest, []byte("\xef\xbb\xbf")):
-		return fmt.Errorf("expected %s, got a byte-order mark: the page must be UTF-8 without one", expected)
-	case bytes.HasPrefix(rest, []byte("\r\n")):
+	if bytes.HasPrefix(rest, []byte("\r\n")) {
 		return fmt.Errorf("expected %s, got CR LF: lines must end in LF", expected)
 	}
 	return fmt.Errorf("expected %s, got %.40q", expected, rest)

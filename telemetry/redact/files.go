@@ -3,6 +3,8 @@ package redact
 import (
 	"maps"
 	"os"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 const maxFileBytes = 64 << 10
@@ -25,7 +27,7 @@ func (f *credentialFile) reload(path string) bool {
 		return false
 	}
 
-	content, err := os.ReadFile(path)
+	content, err := charset.ReadStream(path)
 	if err != nil {
 		return false
 	}

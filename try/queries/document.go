@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/divvy-collector/divvy/base/charset"
 )
 
 // An object is a mapping of JSON or YAML.
@@ -137,7 +139,7 @@ func measureStrings(node any) int {
 
 // decodeDocuments decodes a sequence of JSON values or of YAML documents.
 func decodeDocuments(text string) ([]any, error) {
-	text = strings.TrimPrefix(text, "\ufeff")
+	text = charset.Text(text)
 	documents, jsonErr := decodeAll(json.NewDecoder(strings.NewReader(text)).Decode)
 	if jsonErr == nil {
 		return documents, nil

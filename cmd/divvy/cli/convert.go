@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 )
 
@@ -122,7 +123,7 @@ func (s sourceFile) readPart(name string, stdin io.Reader) ([]byte, error) {
 	if name == "-" {
 		return io.ReadAll(stdin)
 	}
-	return os.ReadFile(name)
+	return charset.ReadStream(name)
 }
 
 func isSameFile(a, b string) bool {

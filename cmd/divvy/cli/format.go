@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/grafana/alloy/syntax/printer"
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/base/atomicfile"
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -86,7 +86,8 @@ func formatFile(name string, write, test bool, con console) error {
 // readFormatInput returns the text to format.
 func readFormatInput(name string, stdin io.Reader) ([]byte, error) {
 	if name == "-" {
-		return io.ReadAll(stdin)
+		text, err := io.ReadAll(stdin)
+		return charset.Text(text), err
 	}
 
 	stat, err := configfile.StatSource(name)
@@ -96,7 +97,7 @@ func readFormatInput(name string, stdin io.Reader) ([]byte, error) {
 	if stat.IsDir() {
 		return nil, fmt.Errorf("%s is a directory; name one file", name)
 	}
-	return os.ReadFile(name)
+	return charset.ReadStream(name)
 }
 
 // format returns text in its canonical form, and is idempotent. The library's printer is not, for

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/cmd/divvy/node"
 	"github.com/divvy-collector/divvy/telemetry/redact"
 	"github.com/divvy-collector/divvy/try/rules"
@@ -96,7 +97,7 @@ func readInput(r io.Reader) (string, error) {
 	if len(data) > maxInputBytes {
 		return "", fmt.Errorf("the input is larger than %d MiB; pass a part of it, for example with head", maxInputBytes>>20)
 	}
-	return strings.TrimPrefix(string(data), "\uFEFF"), err
+	return charset.Text(string(data)), err
 }
 
 // tryInput returns the output of the component, preceded by the steps if withSteps is set.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"unicode/utf8"
 
 	"github.com/divvy-collector/divvy/base/charset"
 )
@@ -55,10 +56,15 @@ func readFiles(names []string) (map[string][]byte, error) {
 			continue
 		}
 
-		content, err := charset.ReadStream(name)
+		content, err := charset.ReadBytes(name)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read configuration: %w", charset.NameFile(name, err)))
 			continue
+		}
+
+		// UTF-8 keeps its byte-order mark, which the parser skips, so that the hash is that of sha256sum.
+		if !utf8.Valid(content) {
+			content = charset.Text(content)
 		}
 		sources[name] = content
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
@@ -117,7 +117,7 @@ func (sc *simulateCommand) readTargets() ([]simulate.Target, error) {
 		return simulate.Targets(n, each)
 	}
 
-	text, err := os.ReadFile(sc.targets)
+	text, err := charset.ReadStream(sc.targets)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,8 @@ import (
 // secretVariable has the default of --cluster.secret-file.
 const secretVariable = "DIVVY_CLUSTER_SECRET_FILE"
 
-// readSecrets reads the file of --cluster.secret-file.
+// readSecrets reads the file of --cluster.secret-file as bytes. Decoding it as text could change the secret of
+// a running cluster.
 func (c *ClusterConfig) readSecrets() (credentials.List, error) {
 	content, err := os.ReadFile(c.SecretFile)
 	if err != nil {

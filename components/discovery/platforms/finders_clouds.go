@@ -1,6 +1,7 @@
 package platforms
 
 import (
+	"errors"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -218,7 +219,9 @@ func (s *Scaleway) SetToDefault() {
 }
 
 // Validate checks the arguments.
-func (s *Scaleway) Validate() error { return validateArguments(*s, s.HTTP.withTLS(s.TLS)) }
+func (s *Scaleway) Validate() error {
+	return errors.Join(validateArguments(*s, s.HTTP.withTLS(s.TLS)), args.CheckUndecodedTokenFile("secret_key_file", s.SecretKeyFile))
+}
 
 func (s Scaleway) buildConfig() (discovery.Config, error) {
 	return convertArguments(s, new(scaleway.SDConfig), s.HTTP.withTLS(s.TLS))

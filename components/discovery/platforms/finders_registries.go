@@ -1,6 +1,7 @@
 package platforms
 
 import (
+	"errors"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -112,7 +113,9 @@ func (m *Marathon) SetToDefault() {
 }
 
 // Validate checks the arguments.
-func (m *Marathon) Validate() error { return validateArguments(*m, &m.HTTP) }
+func (m *Marathon) Validate() error {
+	return errors.Join(validateArguments(*m, &m.HTTP), args.CheckUndecodedTokenFile("auth_token_file", m.AuthTokenFile))
+}
 
 func (m Marathon) buildConfig() (discovery.Config, error) {
 	return convertArguments(m, new(marathon.SDConfig), &m.HTTP)
