@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,22 +21,29 @@ Replace HOST1,HOST2 by some of the machines, and run this on each:
 
 // newInitCommand returns divvy init.
 func newInitCommand(con console) *cobra.Command {
+	offered := listStarters(con.variant.Kinds)
+	names := offered.listNames()
+
 	return &cobra.Command{
 		Use:   "init KIND [DIRECTORY]",
 		Short: "Write a first configuration with a test",
 		Long: "Write KIND.alloy, a commented configuration, and its test KIND.test.yaml into DIRECTORY; the default\n" +
 			"is the current one. If either file exists, nothing is written. Also write cluster.secret, which the\n" +
-			"nodes of a cluster share, unless it exists. KIND is one of:\n\n" +
-			"  host        metrics and log files of this machine\n" +
-			"  docker      metrics and logs of containers\n" +
-			"  kubernetes  metrics and logs of pods\n" +
-			"  otlp        metrics, logs and traces from applications",
-		Example:           "  divvy init host\n  divvy init otlp gateway/",
-		ValidArgsFunction: completeInit,
+			"nodes of a cluster share, unless it exists. KIND is one of:\n" + offered.formatTable(),
+		Example: "  divvy init host\n  divvy init host agent/",
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return names, cobra.ShellCompDirectiveNoFileComp
+			}
+			return nil, cobra.ShellCompDirectiveFilterDirs
+		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) > 2 {
 				return errors.New("divvy init takes a KIND and optionally a DIRECTORY; the kinds are " +
-					strings.Join(listStarters(), ", "))
+					strings.Join(names, ", "))
+			}
+			if !slices.Contains(names, args[0]) {
+				return fmt.Errorf("there is no configuration %q in this build; use one of %s", args[0], strings.Join(names, ", "))
 			}
 
 			dir := "."
@@ -61,13 +69,6 @@ func newInitCommand(con console) *cobra.Command {
 			return nil
 		},
 	}
-}
-
-func completeInit(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) == 0 {
-		return listStarters(), cobra.ShellCompDirectiveNoFileComp
-	}
-	return nil, cobra.ShellCompDirectiveFilterDirs
 }
 
 var plainPath = regexp.MustCompile(`^[\w./-]+$`)

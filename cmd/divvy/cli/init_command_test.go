@@ -34,7 +34,7 @@ func TestInitWritesWorkingConfigurations(t *testing.T) {
 	t.Setenv("OTLP_HTTP_ADDRESS", "localhost:0")
 	t.Setenv("LOG_FILES", filepath.Join(t.TempDir(), "*.log"))
 
-	for _, kind := range listStarters() {
+	for _, kind := range []string{"host", "docker", "kubernetes", "otlp"} {
 		t.Run(kind, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "new")
 			config := filepath.Join(dir, kind+".alloy")

@@ -9,7 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // This file holds the configurations and tests that divvy init writes.
@@ -17,8 +18,42 @@ import (
 //go:embed *.alloy *.test.yaml
 var files embed.FS
 
-// listStarters returns the names of the configurations.
-func listStarters() []string { return []string{"host", "docker", "kubernetes", "otlp"} }
+// A starter is a configuration.
+type starter struct {
+	name, summary string
+	needs         string // a component type that only the builds which can run it have
+}
+
+// starters are the configurations that a build can run.
+type starters []starter
+
+// listStarters returns the configurations for a build with these component types.
+func listStarters(kinds []component.Kind) starters {
+	all := starters{
+		{"host", "metrics and log files of this machine", "prometheus.exporter.unix"},
+		{"docker", "metrics and logs of containers", "discovery.docker"},
+		{"kubernetes", "metrics and logs of pods", "discovery.kubernetes"},
+		{"otlp", "metrics, logs and traces from applications", "otelcol.receiver.otlp"},
+	}
+	return slices.DeleteFunc(all, func(s starter) bool {
+		return !slices.ContainsFunc(kinds, func(k component.Kind) bool { return k.Name == s.needs })
+	})
+}
+
+func (list starters) listNames() (names []string) {
+	for _, s := range list {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+// formatTable returns a line for each configuration, after a newline.
+func (list starters) formatTable() (table string) {
+	for _, s := range list {
+		table += fmt.Sprintf("\n  %-11s %s", s.name, s.summary)
+	}
+	return table
+}
 
 // writeSecret creates a secret for a cluster in dir, and returns its path. It keeps an existing one, which
 // running nodes may have.
@@ -34,9 +69,6 @@ func writeSecret(dir string) (path string, err error) {
 // writeStarter creates a configuration and its test in dir, and returns their paths. It writes both files
 // or neither, and replaces none.
 func writeStarter(kind, dir string) (config, test string, err error) {
-	if !slices.Contains(listStarters(), kind) {
-		return "", "", fmt.Errorf("there is no configuration %q; use one of %s", kind, strings.Join(listStarters(), ", "))
-	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return "", "", err
 	}

@@ -92,3 +92,19 @@ func TestSlimConvertsAsTheStandardBuild(t *testing.T) {
 		}
 	}
 }
+
+func TestSlimInitOffersOnlyWhatItRuns(t *testing.T) {
+	dir := t.TempDir()
+	help, _ := executeWith(slim.Variant(), "init", "--help")
+	completions, _ := executeWith(slim.Variant(), "__complete", "init", "")
+
+	for kind, want := range map[string]bool{"host": true, "docker": false, "kubernetes": false, "otlp": false} {
+		_, code := executeWith(slim.Variant(), "init", kind, dir)
+		if (code == 0) != want || strings.Contains(help, kind) != want || strings.Contains(completions, kind) != want {
+			t.Errorf("%s: exit code %d; want it offered: %t\n%s\n%s", kind, code, want, help, completions)
+		}
+	}
+	if out, code := executeWith(slim.Variant(), "validate", dir); code != 0 {
+		t.Errorf("the written configuration is invalid: %s", out)
+	}
+}
