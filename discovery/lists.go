@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
@@ -20,60 +19,80 @@ import (
 //
 //	[{"targets": ["10.0.0.1:9100"], "labels": {"site": "Zürich"}}]
 //
-// A list that cannot be read keeps its last targets. Errors are logged at each attempt; package
-// discovery suppresses the repetitions and reports each error for as long as it persists.
+// A list or a group that cannot be read keeps its last targets. Errors are logged at each attempt;
+// package discovery suppresses the repetitions and reports each error for as long as it persists.
 
-// parseGroups returns the groups of a list. Each group gets a unique source, and label is set to
-// from, the path or URL of the list.
-func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) ([]*targetgroup.Group, error) {
-	list, err := charset.Decode(list)
+// A parsedList has the readable part of a target list.
+type parsedList struct {
+	groups  []*targetgroup.Group
+	length  int      // number of groups, including the skipped ones
+	skipped []string // one sentence for each group, target or label that was left out
+}
+
+// parseList returns the groups of a list. Each group gets a unique source, and label is set to
+// from, the path or URL of the list. It fails if there are groups, but none can be read.
+func parseList(text []byte, isYAML bool, label model.LabelName, from string) (parsedList, error) {
+	text, err := charset.Decode(text)
 	if err != nil {
-		return nil, err
+		return parsedList{}, err
 	}
 
-	var groups []*targetgroup.Group
+	var items []rawValue
 	switch {
-	case len(bytes.TrimSpace(list)) == 0: // typically left by a failed script
+	case len(bytes.TrimSpace(text)) == 0: // typically left by a failed script
 		err = errors.New("it is empty: a list without targets is []")
 	case isYAML:
-		err = yaml.UnmarshalStrict(list, &groups)
+		err = parseYAML(text, &items)
 	default:
-		err = parseJSON(list, &groups)
+		err = parseJSON(text, &items)
 	}
 	if err != nil {
-		return nil, charset.ExplainError(list, isYAML, err)
+		return parsedList{}, charset.ExplainError(text, isYAML, err)
 	}
 
-	for i, g := range groups {
-		if g == nil {
-			return nil, fmt.Errorf("group %d is null: remove it", i+1)
+	list := parsedList{length: len(items)}
+	for i, item := range items {
+		g, reasons := parseGroup(item)
+		for _, reason := range reasons {
+			list.skipped = append(list.skipped, fmt.Sprintf("group %d %s", i+1, reason))
 		}
-
-		g.Source = formatSource(from, i)
-		if g.Labels == nil {
-			g.Labels = model.LabelSet{}
-		}
-		g.Labels[label] = model.LabelValue(from)
-		for _, t := range g.Targets {
-			t[model.AddressLabel] = model.LabelValue(strings.TrimSpace(string(t[model.AddressLabel])))
+		if g != nil {
+			g.Source = formatSource(from, i)
+			g.Labels[label] = model.LabelValue(from)
+			list.groups = append(list.groups, g)
 		}
 	}
-	return groups, nil
+
+	if len(items) > 0 && len(list.groups) == 0 {
+		return parsedList{}, charset.ExplainError(text, isYAML, errors.New(list.skipped[0]))
+	}
+	return list, nil
 }
 
 // formatSource returns the source name of the i-th group of a list.
 func formatSource(from string, i int) string { return fmt.Sprintf("%s:%d", from, i) }
 
+var errNoList = errors.New(`it is not a list of groups like [{"targets": ["host:9100"]}]`)
+
+// parseYAML is like yaml.UnmarshalStrict, but names no types of Go.
+func parseYAML(text []byte, items *[]rawValue) error {
+	err := yaml.UnmarshalStrict(text, items)
+	if _, isMismatch := errors.AsType[*yaml.TypeError](err); isMismatch {
+		return errNoList
+	}
+	return err
+}
+
 // parseJSON is like json.Unmarshal, but adds the line number to syntax errors.
-func parseJSON(list []byte, groups *[]*targetgroup.Group) error {
-	err := json.Unmarshal(list, groups)
+func parseJSON(text []byte, items *[]rawValue) error {
+	err := json.Unmarshal(text, items)
 	var syntax *json.SyntaxError
 	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &syntax):
-		line := 1 + bytes.Count(list[:min(int(syntax.Offset), len(list))], []byte("\n"))
+		line := 1 + bytes.Count(text[:min(int(syntax.Offset), len(text))], []byte("\n"))
 		return fmt.Errorf("line %d is not valid JSON: %w", line, err)
 	}
-	return fmt.Errorf(`it is not a list of groups like [{"targets": ["host:9100"]}]: %w`, err)
+	return errNoList
 }

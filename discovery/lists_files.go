@@ -20,6 +20,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/charset"
 	"github.com/divvy-collector/divvy/base/filewatch"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 // Files configures a discoverer for target lists in files.
@@ -63,9 +64,10 @@ type fileDiscoverer struct {
 type fileState struct {
 	size     int64
 	modified time.Time
-	digest   uint64 // hash of the content whose groups were sent; 0 if none were
-	groups   int    // number of groups sent
-	err      error  // error of the last read
+	digest   uint64   // hash of the content whose groups were sent; 0 if none were
+	groups   int      // number of groups in that content
+	skipped  []string // its entries that were left out
+	err      error    // error of the last read
 }
 
 // Run sends the groups of all files, then those of changed files, until ctx is done.
@@ -106,6 +108,7 @@ func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 			if !present[path] {
 				present[path] = true
 				groups = append(groups, d.readFile(path, force)...)
+				sdguard.LogSkipped(d.log, slog.LevelError, charset.Printable(path), d.files[path].skipped)
 			}
 		}
 	}
@@ -177,7 +180,7 @@ func (d *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 		return nil
 	}
 
-	var groups []*targetgroup.Group
+	var list parsedList
 	var content []byte
 	if err == nil {
 		f.size = info.Size()
@@ -188,7 +191,7 @@ func (d *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 	digest := xxhash.Sum64(content)
 	if err == nil && digest != f.digest {
 		isYAML := !strings.EqualFold(filepath.Ext(path), ".json")
-		groups, err = parseGroups(content, isYAML, model.MetaLabelPrefix+"filepath", charset.Printable(path))
+		list, err = parseList(content, isYAML, model.MetaLabelPrefix+"filepath", charset.Printable(path))
 	}
 
 	f.err = err
@@ -204,9 +207,10 @@ func (d *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 	}
 
 	before := f.groups
-	f.groups = len(groups)
+	f.groups = list.length
+	f.skipped = list.skipped
 	f.digest = digest
-	return append(groups, makeEmptyGroups(path, len(groups), before)...)
+	return append(list.groups, makeEmptyGroups(path, list.length, before)...)
 }
 
 // logReadError logs err unless it is nil.

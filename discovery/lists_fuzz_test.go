@@ -1,7 +1,9 @@
 package discovery
 
 import (
+	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/common/model"
@@ -15,11 +17,11 @@ func FuzzServerResponse(f *testing.F) {
 	f.Add("application/json", []byte("[\n{\"targets\":[null],\"labels\":null},null]"))
 	f.Fuzz(func(t *testing.T, contentType string, body []byte) {
 		const url = "http://127.0.0.1/targets"
-		src := &httpSource{conf: Server{URL: url}, client: &http.Client{Transport: fuzztest.Response{Status: http.StatusOK, ContentType: contentType, Body: body}}}
+		src := &httpSource{conf: Server{URL: url}, log: slog.New(slog.DiscardHandler), client: &http.Client{Transport: fuzztest.Response{Status: http.StatusOK, ContentType: contentType, Body: body}}}
 		fuzztest.CheckAllocation(t, len(body), func() {
 			groups, _ := src.refresh(t.Context())
 			for i, g := range groups {
-				if g.Source != formatSource(url, i) || g.Labels[model.MetaLabelPrefix+"url"] != url {
+				if !strings.HasPrefix(g.Source, url+":") || g.Labels[model.MetaLabelPrefix+"url"] != url {
 					t.Errorf("group %d has the source %q and the labels %s", i, g.Source, g.Labels)
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"mime"
 	"net/http"
 	"strconv"
@@ -20,6 +21,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/base/httpauth"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 // Server configures a discoverer for a target list served over HTTP.
@@ -79,7 +81,7 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	}
 	client.Timeout = s.requestTimeout()
 
-	src := &httpSource{conf: *s, client: client}
+	src := &httpSource{conf: *s, client: client, log: opts.Logger}
 	return refresh.NewDiscovery(refresh.Options{
 		Logger:              opts.Logger,
 		Mech:                s.Name(),
@@ -102,6 +104,7 @@ func (s *Server) requestTimeout() time.Duration { return min(s.Every, maxTimeout
 type httpSource struct {
 	conf   Server
 	client *http.Client
+	log    *slog.Logger
 	groups int // number of groups in the last response
 }
 
@@ -111,13 +114,15 @@ func (src *httpSource) refresh(ctx context.Context) ([]*targetgroup.Group, error
 	if err != nil {
 		return nil, err
 	}
-	groups, err := parseGroups(body, false, model.MetaLabelPrefix+"url", src.conf.URL)
+	list, err := parseList(body, false, model.MetaLabelPrefix+"url", src.conf.URL)
 	if err != nil {
 		return nil, fmt.Errorf("parse the response of the server: %w", err)
 	}
+	sdguard.LogSkipped(src.log, slog.LevelError, "the response", list.skipped)
 
+	groups := list.groups
 	before := src.groups
-	src.groups = len(groups)
+	src.groups = list.length
 	for i := src.groups; i < before; i++ {
 		groups = append(groups, &targetgroup.Group{Source: formatSource(src.conf.URL, i)})
 	}

@@ -2,11 +2,13 @@ package discovery
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 const sampleList = "[\r\n  {\"targets\": [\"a:1\"], \"labels\": {\"site\": \"Zürich\"}}\r\n]"
@@ -22,7 +26,8 @@ const sampleList = "[\r\n  {\"targets\": [\"a:1\"], \"labels\": {\"site\": \"Zü
 func TestParseHandlesEncodingsAndSyntaxErrors(t *testing.T) {
 	f := func(content string, isYAML bool, reason string) {
 		t.Helper()
-		groups, err := parseGroups([]byte(content), isYAML, "__meta_filepath", "f")
+		list, err := parseList([]byte(content), isYAML, "__meta_filepath", "f")
+		groups := list.groups
 		if reason != "" {
 			if err == nil || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%q gives %v; want an error with %q", content, err, reason)
@@ -47,6 +52,61 @@ func TestParseHandlesEncodingsAndSyntaxErrors(t *testing.T) {
 	f("targets\na:1\n", false, "line 1 is not valid JSON")
 	f(`{"targets": ["a:1"]}`, false, "not a list of groups")
 	f("[null]", false, "group 1 is null")
+}
+
+func TestOddEntryOfAListCostsNoOther(t *testing.T) {
+	f := func(odd, want, wantSkipped string) {
+		t.Helper()
+		for _, isYAML := range []bool{false, true} {
+			list, err := parseList([]byte(`[{"targets": ["a"]}, `+odd+`, {"targets": ["z"]}]`), isYAML, "from", "f")
+
+			var got []string
+			for _, g := range list.groups {
+				delete(g.Labels, "from")
+				for _, target := range g.Targets {
+					got = append(got, string(target["__address__"])+g.Labels.String())
+				}
+			}
+			if err != nil || !slices.Equal(got, slices.DeleteFunc([]string{"a{}", want, "z{}"}, func(s string) bool { return s == "" })) {
+				t.Errorf("%s, YAML %t: got %s, %v; want %s between its neighbours", odd, isYAML, got, err, want)
+			}
+			if skipped := strings.Join(list.skipped, "; "); skipped != wantSkipped {
+				t.Errorf("%s, YAML %t: skipped %q; want %q", odd, isYAML, skipped, wantSkipped)
+			}
+		}
+	}
+	f(`{"targets": ["b"], "labels": {"v": 1.10, "id": 12345678901234567890, "on": true}}`, `b{id="12345678901234567890", on="true", v="1.10"}`, "")
+	f(`{"targets": ["b"], "labels": {"none": null, "word": "null"}}`, `b{none="", word="null"}`, "")
+	f(`{"targets": "b", "labels": null}`, "b{}", "")
+	f(`{"targets": null}`, "", "")
+	f(`{"targets": ["b"], "labels": {"roles": ["web"], "k": "v"}}`, `b{k="v"}`, `group 2 has a list or an object as the label "roles"`)
+	f(`{"targets": ["b"], "labels": {"__meta_x": {}}}`, "b{}", `group 2 has a list or an object as the label "__meta_x"`)
+	f(`{"targets": ["b"], "labels": {"__tenant_id__": ["x"]}}`, "", `group 2 has a list or an object as the label "__tenant_id__"`)
+	f(`{"targets": ["b"], "labels": {"": "x"}}`, "b{}", "group 2 has a label without a name")
+	f(`{"targets": [{"host": 1}, "b"]}`, "b{}", "group 2 has a list or an object as target 1")
+	f(`{"targets": ["b"], "labels": ["x"]}`, "", "group 2 has labels that are not an object with each name once")
+	f(`{"targets": ["b"], "lables": {}}`, "", `group 2 has the unknown key "lables"`)
+	f(`"b"`, "", "group 2 is not an object with the keys targets and labels, each once")
+	f(`null`, "", "group 2 is null")
+}
+
+// Skipped entries are counted and named, but the cluster does not wait for them as for a missing list.
+func TestSkippedEntriesAreNoFailure(t *testing.T) {
+	tracker := &problemTracker{}
+	log := slog.New(problemHandler{slog.NewTextHandler(io.Discard, nil), tracker})
+	f := func(wantProblems string, wantSkipped int, wantFailure bool) {
+		t.Helper()
+		tracker.endAttempt(time.Now())
+		if p := tracker.problems(); p.String() != wantProblems || p.Skipped != wantSkipped || p.HasFailure() != wantFailure {
+			t.Errorf("got %#v; want %q, %d skipped, failure %t", p, wantProblems, wantSkipped, wantFailure)
+		}
+	}
+	sdguard.LogSkipped(log, slog.LevelError, "f", []string{"a", "b", "c", "d"})
+	f("skipped in f: a; b; c; and 1 more", 4, false)
+	sdguard.LogSkipped(log, slog.LevelWarn, "f", []string{"a"})
+	f("", 1, false)
+	log.Error("down")
+	f("down", 0, true)
 }
 
 // An unreadable list keeps its last targets, a deleted list loses them, and a path without a match
@@ -95,6 +155,9 @@ func TestFilesThatCannotBeReadKeepTheirTargets(t *testing.T) {
 	scan(3, "")
 	write(`[{"targets": ["a:1"]}`)
 	scan(3, "rich.json: line 1 is not valid JSON")
+	write(`[{"targets": ["a:1", "d:1"]}, {"target": []}]`)
+	scan(4, "rich.json: group 2 has the unknown key")
+	scan(4, "skipped=1")
 	write(`[{"targets": ["a:1"]}]`)
 	scan(1, "")
 	if err := os.Remove(path); err != nil {

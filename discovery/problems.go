@@ -10,13 +10,20 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 // Problems lists the errors that prevent a component from finding all of its targets.
 type Problems struct {
 	List  []string  // one sentence each; empty if healthy
 	Since time.Time // when the first problem appeared, or the last one ended; zero if no attempt has ended
+
+	Skipped int // number of entries that the last attempt has left out
+	partial int // number of sentences in List that only name such entries
 }
+
+// HasFailure reports whether a list of targets is missing, rather than some entries of one.
+func (p Problems) HasFailure() bool { return len(p.List) > p.partial }
 
 // A problemHandler is the log handler of the discoverers, which report errors only by logging them
 // and repeat them at each attempt. It suppresses the repetitions and tracks the current errors.
@@ -37,6 +44,7 @@ type problemTracker struct {
 	last             []string // keys of the records logged during the previous attempt
 	current          []string // keys of the records logged during the current attempt
 	errors           []string // errors of the current attempt
+	skipped, partial int      // as in Problems, for the current attempt
 	state            Problems
 	awaitingResponse bool // state only reports a missing first response, which is not logged
 
@@ -69,11 +77,15 @@ var localPortPattern = regexp.MustCompile(`:\d+->`)
 // addRecord adds r to the current attempt and reports whether it is new.
 func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 	text := r.Message
+	skipped := 0
 	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "err" {
+		switch a.Key {
+		case "err":
 			text = a.Value.String()
+		case sdguard.SkippedKey:
+			skipped = int(a.Value.Int64())
 		}
-		return a.Key != "err"
+		return true
 	})
 	key := localPortPattern.ReplaceAllString(r.Message+text, ":->")
 
@@ -87,8 +99,10 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 	isNew := !slices.Contains(tracker.last, key) && !slices.Contains(tracker.current, key)
 	if !slices.Contains(tracker.current, key) {
 		tracker.current = append(tracker.current, key)
+		tracker.skipped += skipped
 		if r.Level >= slog.LevelError {
 			tracker.errors = append(tracker.errors, text)
+			tracker.partial += min(skipped, 1)
 		}
 	}
 
@@ -138,12 +152,14 @@ func (tracker *problemTracker) endAttemptLocked(now time.Time) {
 	if had == has && !tracker.state.Since.IsZero() {
 		now = tracker.state.Since
 	}
-	tracker.state = Problems{List: tracker.errors, Since: now}
+	tracker.state = Problems{List: tracker.errors, Since: now, Skipped: tracker.skipped, partial: tracker.partial}
 	tracker.awaitingResponse = false
 
 	tracker.last = tracker.current
 	tracker.current = nil
 	tracker.errors = nil
+	tracker.skipped = 0
+	tracker.partial = 0
 	tracker.conditions.Replace(condition.InputUnreadable, nil)
 }
 

@@ -24,6 +24,7 @@ package discovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -111,7 +112,7 @@ func New(cfg Config) (*Provider, error) {
 		tracker: tracker,
 		log:     slog.New(problemHandler{cfg.Log.Handler(), tracker}),
 	}
-	if err := cfg.Registry.Register(p.newProblemsGauge()); err != nil {
+	if err := errors.Join(cfg.Registry.Register(p.newProblemsGauge()), cfg.Registry.Register(p.newSkippedGauge())); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 
@@ -141,6 +142,13 @@ func (p *Provider) newProblemsGauge() prometheus.Collector {
 		Name: "divvy_discovery_problems",
 		Help: "Problems that keep the component from finding all targets; its health names them.",
 	}, func() float64 { return float64(len(p.Problems().List)) })
+}
+
+func (p *Provider) newSkippedGauge() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "divvy_discovery_skipped_entries",
+		Help: "Groups, targets and labels that the last refresh has left out; the log names them.",
+	}, func() float64 { return float64(p.Problems().Skipped) })
 }
 
 // Problems returns the errors that prevent p from finding all targets. It is safe for concurrent
@@ -302,7 +310,7 @@ func (p *Provider) canPublishEarly(groups []targetlist.Group, c pendingChanges) 
 func (p *Provider) remainingRemovalDelay(c pendingChanges) time.Duration {
 	now := time.Now()
 	isFirst := !c.graceDeadline.IsZero()
-	hasProblems := len(p.Problems().List) > 0
+	hasProblems := p.Problems().HasFailure()
 	switch {
 	case c.isUrgent, c.isEarly, isFirst && !hasProblems:
 		return 0

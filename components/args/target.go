@@ -132,8 +132,10 @@ func labelValue(src any) (string, error) {
 		return strconv.FormatUint(v.Uint(), 10), nil
 	case reflect.Float32, reflect.Float64:
 		return strconv.FormatFloat(v.Float(), 'f', -1, 64), nil
+	case reflect.Slice, reflect.Array:
+		return "", errors.New("is a list: use a string, a number or a boolean")
 	}
-	return "", fmt.Errorf("is a %T: use a string, a number or a boolean", src)
+	return "", errors.New("is an object or a function: use a string, a number or a boolean")
 }
 
 // ConvertInto gives the labels as an object.

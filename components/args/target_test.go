@@ -95,7 +95,7 @@ func TestTargetsRejectInvalidLabelValues(t *testing.T) {
 	}
 	f(`[{a = secret}]`, "convert.nonsensitive()")
 	f(`[{a = secret}]`, `label "a" of the target is a secret or another capsule, but a plain string is needed here`)
-	f(`[{a = [1]}]`, `label "a" of the target is a`)
+	f(`[{a = [1]}]`, `label "a" of the target is a list:`)
 	f(`[{a = {b = 1}}]`, "use a string, a number or a boolean")
 	f(`[1]`, "should be capsule")
 	f(`r`, "expected")

@@ -81,7 +81,7 @@ func (f *Finder[A]) Update(a A) error {
 
 // HasFoundAll reports whether the exported targets are the result of a successful discovery.
 func (f *Finder[A]) HasFoundAll() bool {
-	return f.Provider.HasAnswered() && len(f.Provider.Problems().List) == 0
+	return f.Provider.HasAnswered() && !f.Provider.Problems().HasFailure()
 }
 
 // RefreshInterval returns how long a change may go unnoticed while the discovery works.

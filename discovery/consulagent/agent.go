@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -167,7 +168,7 @@ func (d *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSe
 		}
 
 		var found []healthEntry
-		if err := d.getJSON(ctx, "/v1/agent/health/service/name/"+name, &found); err != nil {
+		if err := d.getJSON(ctx, "/v1/agent/health/service/name/"+url.PathEscape(name), &found); err != nil {
 			return nil, err
 		}
 

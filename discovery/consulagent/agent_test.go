@@ -24,7 +24,7 @@ func serveFakeAgent(w http.ResponseWriter, r *http.Request) {
 	case "/v1/agent/self":
 		fmt.Fprint(w, `{"Config": {"Datacenter": "dc1", "NodeName": "n1"}, "Member": {"Addr": "10.0.0.1"}, "Meta": {"rack-no": "3"}}`)
 	case "/v1/agent/services":
-		fmt.Fprint(w, `{"web-1": {"Service": "web"}, "db-1": {"Service": "db"}, "gone-1": {"Service": "gone"}}`)
+		fmt.Fprint(w, `{"web-1": {"Service": "web"}, "db-1": {"Service": "db"}, "gone-1": {"Service": "gone"}, "odd-1": {"Service": "top 5%"}}`)
 	case "/v1/agent/health/service/name/web":
 		w.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprint(w, `[{"AggregatedStatus": "critical", "Service": {"ID": "web-1", "Service": "web", "Port": 80, "Tags": ["a", "b"],

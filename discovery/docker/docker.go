@@ -23,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/base/dockerclient"
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/base/syncs"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 // Config wraps the configuration of Prometheus' Docker discovery.
@@ -40,6 +41,7 @@ func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 	if err != nil {
 		return nil, err
 	}
+	sdguard.InstallForDocker(d, opts.Logger)
 
 	exits, err := newExitFinder(*c.DockerSDConfig, opts)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/base/supervise"
+	"github.com/divvy-collector/divvy/discovery/sdguard"
 )
 
 // exitedHost replaces the empty address of a container that has exited, which would mean this host.
@@ -33,7 +34,11 @@ func newExitFinder(c moby.DockerSDConfig, opts sd.DiscovererOptions) (*exitFinde
 
 	c.Filters = append(slices.Clone(c.Filters), moby.Filter{Name: "status", Values: []string{"exited", "removing"}})
 	lister, err := c.NewDiscoverer(opts)
-	return &exitFinder{lister: lister}, err
+	if err != nil {
+		return nil, err
+	}
+	sdguard.InstallForDocker(lister, opts.Logger)
+	return &exitFinder{lister: lister}, nil
 }
 
 func (f *exitFinder) noteStart(id string) {

@@ -2,6 +2,7 @@ package sdguard
 
 import (
 	"context"
+	"log/slog"
 	"reflect"
 
 	"github.com/prometheus/prometheus/discovery/targetgroup"
@@ -31,7 +32,8 @@ func InstallForClouds(discoverer any) {
 		wrap = func(next refreshFunc) refreshFunc { return guardAWS(getField(d, "msk"), next) }
 	case "azure.Discovery":
 		raiseCacheInterval(getField(d, "cfg"))
-		wrap = func(next refreshFunc) refreshFunc { return replaceJanitor(getField(d, "cache"), guardAzure(next)) }
+		log := getField(d, "logger").Interface().(*slog.Logger)
+		wrap = func(next refreshFunc) refreshFunc { return replaceJanitor(getField(d, "cache"), guardAzure(next, log)) }
 	default:
 		return
 	}

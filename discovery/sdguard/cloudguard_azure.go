@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"reflect"
@@ -18,13 +19,13 @@ import (
 	"github.com/divvy-collector/divvy/base/charset"
 )
 
-// guardAzure removes null values from responses: the discoverer dereferences each tag and each IP
+// guardAzure repairs responses: the discoverer dereferences each tag and each IP
 // configuration. It makes new clients for every refresh, so the only hook that sees a response is
 // the retry predicate in the context.
-func guardAzure(next refreshFunc) refreshFunc {
+func guardAzure(next refreshFunc, log *slog.Logger) refreshFunc {
 	options := policy.RetryOptions{ShouldRetry: func(resp *http.Response, err error) bool {
 		if err == nil && resp.StatusCode == http.StatusOK {
-			removeNullsFromBody(resp)
+			repairAzureBody(resp, log)
 		}
 		// The result is that of the SDK's default policy.
 		return err != nil || runtime.HasStatusCode(resp, http.StatusRequestTimeout, http.StatusTooManyRequests,
@@ -46,10 +47,12 @@ func replaceJanitor(cache reflect.Value, next refreshFunc) refreshFunc {
 	}
 }
 
-// removeNullsFromBody removes null values from a body. Invalid JSON stays, and the SDK reports it.
-func removeNullsFromBody(resp *http.Response) {
+// repairAzureBody removes null values and unassigned IP configurations from a body. Invalid JSON stays,
+// and the SDK reports it.
+func repairAzureBody(resp *http.Response, log *slog.Logger) {
 	body, err := runtime.Payload(resp)
-	if err != nil || !bytes.Contains(body, []byte("null")) {
+	needsRepair := bytes.Contains(body, []byte("null")) || bytes.Contains(body, []byte("ipConfigurations"))
+	if err != nil || !needsRepair {
 		return
 	}
 
@@ -60,8 +63,27 @@ func removeNullsFromBody(resp *http.Response) {
 		return
 	}
 
-	body, _ = json.Marshal(removeNulls(value)) // a decoded value can be encoded
+	value = removeNulls(value)
+	if !removeUnassignedIPs(findMember[object](value, "properties")) {
+		LogSkipped(log, slog.LevelWarn, "the network interfaces", []string{findMember[string](value, "id") + " has no private IP"})
+	}
+
+	body, _ = json.Marshal(value) // a decoded value can be encoded
 	resp.Body = io.NopCloser(bytes.NewReader(body))
+}
+
+// removeUnassignedIPs removes the IP configurations without a private address from the properties of a
+// network interface, because one fails the whole refresh. An interface has them while it is being
+// created or deleted. The result is false if they were the only ones.
+func removeUnassignedIPs(properties object) bool {
+	configs := findMember[[]any](properties, "ipConfigurations")
+	if len(configs) == 0 {
+		return true
+	}
+
+	configs = slices.DeleteFunc(configs, func(c any) bool { return findMember[string](c, "properties", "privateIPAddress") == "" })
+	properties["ipConfigurations"] = configs
+	return len(configs) > 0
 }
 
 func removeNulls(value any) any {

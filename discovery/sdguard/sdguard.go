@@ -22,6 +22,7 @@ func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discovere
 	guardRedirects(config, d)
 	InstallForClouds(d)
 	InstallForConsul(d)
+	InstallForDocker(d, options.Logger)
 	return Detach(d), nil
 }
 

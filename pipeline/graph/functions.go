@@ -6,6 +6,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/vm"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/divvy-collector/divvy/base/charset"
 )
@@ -17,7 +18,7 @@ var ownFunctions = func() Vars {
 
 	encoding := cloneNamespace("encoding")
 	encoding["from_json"] = explainErrors(encoding["from_json"].(decodeFunc), false)
-	encoding["from_yaml"] = explainErrors(encoding["from_yaml"].(decodeFunc), true)
+	encoding["from_yaml"] = explainErrors(decodeYAML, true)
 
 	return Vars{
 		"string":      strings,
@@ -34,6 +35,30 @@ func cloneNamespace(name string) map[string]any {
 }
 
 type decodeFunc = func(source string) (any, error)
+
+// decodeYAML is encoding.from_yaml. The language has no dates, and its objects have only strings as keys,
+// so both are read as they are written.
+func decodeYAML(source string) (value any, err error) {
+	var root yaml.Node
+	if err := yaml.Unmarshal([]byte(source), &root); err != nil {
+		return nil, err
+	}
+
+	tagAsStrings(&root)
+	err = root.Decode(&value)
+	return value, err
+}
+
+// tagAsStrings changes the type of the dates and keys below n.
+func tagAsStrings(n *yaml.Node) {
+	for i, child := range n.Content {
+		isKey := n.Kind == yaml.MappingNode && i%2 == 0 && child.Kind == yaml.ScalarNode
+		if child.Tag == "!!timestamp" || (isKey && child.Tag != "!!merge") {
+			child.Tag = "!!str"
+		}
+		tagAsStrings(child)
+	}
+}
 
 // explainErrors returns a decoder whose errors name invisible and look-alike characters.
 func explainErrors(decode decodeFunc, isYAML bool) decodeFunc {

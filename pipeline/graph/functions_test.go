@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -65,4 +66,23 @@ func TestAForeignLetterInANameIsNamed(t *testing.T) {
 	if got := didYouMean("forw\u0430rd_to", []string{"forward_to"}); got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
+}
+
+func TestDatesAndKeysOfYAMLAreText(t *testing.T) {
+	f := func(source string, want any) {
+		t.Helper()
+		expr, err := parser.ParseExpression("encoding.from_yaml(source)")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got, ds := Value(expr, Vars{"source": source}); len(ds) > 0 || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %#v, %v; want %#v", source, got, ds, want)
+		}
+	}
+	f("installed: 2024-03-01", map[string]any{"installed": "2024-03-01"})
+	f("[2024-03-01 10:00:00, true]", []any{"2024-03-01 10:00:00", true})
+	f("{200: a, true: b}", map[string]any{"200": "a", "true": "b"})
+	f("[&x {a: b}, {<<: *x}]", []any{map[string]any{"a": "b"}, map[string]any{"a": "b"}})
+	f("", nil)
 }

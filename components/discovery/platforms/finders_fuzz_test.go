@@ -84,6 +84,7 @@ func buildRegistry(f testing.TB, server *fuzztest.Server, config sd.Config) *fuz
 	}
 	sdguard.InstallForClouds(r.discoverer) // as discovery.Provider does
 	sdguard.InstallForConsul(r.discoverer)
+	sdguard.InstallForDocker(r.discoverer, slog.New(slog.DiscardHandler))
 	return r
 }
 
@@ -126,7 +127,7 @@ func newRoute(pattern, body string) fuzztest.Route {
 	return fuzztest.Route{Pattern: pattern, Body: body}
 }
 
-func startDockerRegistries(f *testing.F) []*fuzzedRegistry {
+func startDockerRegistries(f testing.TB) []*fuzzedRegistry {
 	const ports = `"Ports":[{"Protocol":"tcp","TargetPort":80,"PublishedPort":8080,"PublishMode":"ingress"}]`
 	networks := newRoute("/networks", `[{"Id":"n","Name":"net","Scope":"swarm","Labels":{"a":"b"}}]`)
 	nodes := newRoute("/nodes", `[{"ID":"o","Spec":{"Role":"manager","Labels":{"a":"b"}},"Status":{"Addr":"10.0.0.1"},"ManagerStatus":{"Leader":true}}]`)

@@ -106,3 +106,24 @@ func TestElastiCacheFindsBothTypesOfCache(t *testing.T) {
 		t.Errorf("got %d groups and the types %v", len(r.groups), found)
 	}
 }
+
+func TestOddEntryOfAServerCostsNoOther(t *testing.T) {
+	isolateCloudClients(t)
+	f := func(r *fuzzedRegistry, route uint8, old, replacement string) {
+		t.Helper()
+		want, _ := r.refresh(t)
+		body := strings.Replace(r.server.Routes[route].Body, old, replacement, 1)
+		if got, failure := r.refreshWith(t, route, []byte(body)); got != want || failure != "" {
+			t.Errorf("%s: got %d targets and %q; want %d", replacement, got, failure, want)
+		}
+	}
+	const onHost = `[{"Spec":{"Name":"agent"},"Endpoint":{"VirtualIPs":[{"NetworkID":"host"}]}},`
+	const withPrefix = `[{"Id":"v6","IPAM":{"Config":[{"Subnet":"fd00::/64","Gateway":"fd00::1/64"}]}},`
+	docker := startDockerRegistries(t)
+	containers, services := docker[0], docker[2]
+	f(services, 0, "[", onHost)
+	f(services, 0, `"VirtualIPs":[`, `"VirtualIPs":[{"NetworkID":"host","Addr":""},`)
+	f(services, 1, "[", withPrefix)
+	f(containers, 1, "[", withPrefix)
+	f(startAzure(t, ""), 1, `"ipConfigurations":[`, `"ipConfigurations":[{"properties":{}},`)
+}
