@@ -1,5 +1,5 @@
 // Package kafkalogin builds the SASL mechanisms with which divvy's clients of Kafka log in: the
-// exporter, the consumers and the producers.
+// exporter, the consumers and the producers. It also finds a broker that responds.
 package kafkalogin
 
 import (

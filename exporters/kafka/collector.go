@@ -34,6 +34,8 @@ type Collector struct {
 	cancel  context.CancelFunc
 	running supervise.Group // counts collections
 
+	pinging sync.Mutex // serialises the calls of Ping
+
 	mu     sync.Mutex
 	shared func() []prometheus.Metric // returns the result of the running collection; may be nil
 }

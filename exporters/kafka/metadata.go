@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/divvy-collector/divvy/base/kafkalogin"
 )
 
 // metadata is an immutable description of the cluster.
@@ -18,6 +20,10 @@ type metadata struct {
 // fetchMetadata always sends a request. kadm would respond from a cache, also after a leader has
 // changed.
 func (c *Collector) fetchMetadata() (*metadata, error) {
+	c.pinging.Lock()
+	_ = kafkalogin.Ping(c.ctx, c.client) // unlike Ping, the request is retried after a stale connection
+	c.pinging.Unlock()
+
 	request := kmsg.NewPtrMetadataRequest()
 	request.AllowAutoTopicCreation = c.config.CreateTopics
 	response, err := request.RequestWith(c.ctx, c.client)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/divvy-collector/divvy/base/backoff"
+	"github.com/divvy-collector/divvy/base/kafkalogin"
 	"github.com/divvy-collector/divvy/base/syncs"
 )
 
@@ -88,12 +89,12 @@ func (h *healthCheck) watchTopics(ctx context.Context, client *kgo.Client, topic
 }
 
 // CheckTopics returns an error unless a broker responds and has the named topics. With create, the
-// broker may create them.
+// broker may create them. Calls for one client must not overlap.
 func CheckTopics(ctx context.Context, client *kgo.Client, topics []string, create bool) error {
 	ctx, cancel := context.WithTimeout(ctx, errorLifetime)
 	defer cancel()
 
-	if err := client.Ping(ctx); err != nil { // other requests would retry, and hide the cause
+	if err := kafkalogin.Ping(ctx, client); err != nil { // other requests would retry, and hide the cause
 		return fmt.Errorf("connect to Kafka: %w; check the brokers, TLS and the credentials", err)
 	}
 

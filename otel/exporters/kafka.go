@@ -56,6 +56,9 @@ type kafkaExporter struct {
 type producer struct {
 	client *kgo.Client
 	topics sync.Map // its keys are the topics that were found
+
+	checking  sync.Mutex   // serialises the checks of topics
+	producing sync.RWMutex // is held exclusively for records that must not share a batch with others
 }
 
 func (e *kafkaExporter) buildOptions() []kgo.Opt {
@@ -144,24 +147,50 @@ func (e *kafkaExporter) Post(ctx context.Context, request wire.Request) otel.Rep
 		return newReply(deliver.Rejected, "encoding", err)
 	}
 
-	ctx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
-	defer cancel()
-
 	p := e.producer.Load()
-	err := p.checkTopics(ctx, batch.records, e.cfg.Producer.AllowAutoTopicCreation)
-	if err == nil {
-		err = p.produceRecords(ctx, batch.records)
-		// The old client would keep retrying these records, and never write to a recreated topic.
-		// The new one checks the topics first, which shows the cause of a timeout.
-		if err != nil && (ctx.Err() != nil || kerr.IsRetriable(err)) {
-			_ = e.replaceProducer(p) // the options have worked before
-		}
+	checkCtx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
+	defer cancel()
+	err := p.checkTopics(checkCtx, batch.records, e.cfg.Producer.AllowAutoTopicCreation)
+	if err != nil {
+		return classifyKafkaError(err, e.cfg.TopicFromAttribute != "")
 	}
 
+	rejected, err := e.produceRecords(ctx, p, batch.records, p.producing.RLocker())
+	if err == nil && len(rejected) > 0 {
+		err = e.produceAlone(ctx, p, batch, listRecords(rejected))
+	}
 	if err != nil {
 		return classifyKafkaError(err, e.cfg.TopicFromAttribute != "")
 	}
 	return e.acceptRequest(ctx, request, batch.dropped, batch.dropReason)
+}
+
+// produceAlone writes records while no other request does. A broker rejects whole batches, in which
+// the client joins requests, so an item is dropped only after it has been rejected alone.
+func (e *kafkaExporter) produceAlone(ctx context.Context, p *producer, b *recordBatch, records []*kgo.Record) error {
+	rejected, err := e.produceRecords(ctx, p, records, &p.producing)
+	if err != nil || len(rejected) == 0 {
+		return err
+	}
+
+	suspects := listRecords(rejected)
+	if len(records) == 1 {
+		suspects = b.divideRecord(records[0], rejected[0].Err)
+	}
+
+	for half := range slices.Chunk(suspects, max((len(suspects)+1)/2, 1)) {
+		if err := e.produceAlone(ctx, p, b, half); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func listRecords(results []kgo.ProduceResult) (records []*kgo.Record) {
+	for _, r := range results {
+		records = append(records, r.Record)
+	}
+	return records
 }
 
 func (p *producer) checkTopics(ctx context.Context, records []*kgo.Record, create bool) error {
@@ -175,6 +204,8 @@ func (p *producer) checkTopics(ctx context.Context, records []*kgo.Record, creat
 		return nil
 	}
 
+	p.checking.Lock()
+	defer p.checking.Unlock()
 	if err := kafka.CheckTopics(ctx, p.client, slices.Collect(maps.Keys(unknown)), create); err != nil {
 		return err
 	}
@@ -184,29 +215,46 @@ func (p *producer) checkTopics(ctx context.Context, records []*kgo.Record, creat
 	return nil
 }
 
-// produceRecords waits for all acknowledgements. Unlike ProduceSync, it returns when ctx is done.
-func (p *producer) produceRecords(ctx context.Context, records []*kgo.Record) (err error) {
+// produceRecords waits for all acknowledgements, and returns the records of rejected batches. Unlike
+// ProduceSync, it returns after the timeout.
+func (e *kafkaExporter) produceRecords(
+	ctx context.Context, p *producer, records []*kgo.Record, lock sync.Locker,
+) (rejected []kgo.ProduceResult, err error) {
+	lock.Lock()
+	defer lock.Unlock()
+	ctx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
+	defer cancel()
+
 	results := make(chan kgo.ProduceResult, len(records))
 	for _, r := range records {
-		p.client.Produce(ctx, r, func(r *kgo.Record, err error) { results <- kgo.ProduceResult{Record: r, Err: err} })
+		// The client stores ctx in a record, so it gets a copy.
+		p.client.Produce(ctx, new(*r), func(_ *kgo.Record, err error) { results <- kgo.ProduceResult{Record: r, Err: err} })
 	}
 
 	for range records {
 		select {
 		case result := <-results:
-			if result.Err != nil && err == nil {
+			if isTooLarge(result.Err) || errors.Is(result.Err, kerr.InvalidRecord) {
+				rejected = append(rejected, result)
+			} else if result.Err != nil && err == nil {
 				err = fmt.Errorf("write to topic %s: %w", result.Record.Topic, result.Err)
 			}
 		case <-ctx.Done():
 			err = cmp.Or(err, errNoAcknowledgement)
 		}
 	}
-	return err
+
+	// The old client would keep retrying these records, and never write to a recreated topic.
+	// The new one checks the topics first, which shows the cause of a timeout.
+	if err != nil && (ctx.Err() != nil || kerr.IsRetriable(err)) {
+		_ = e.replaceProducer(p) // the options have worked before
+	}
+	return rejected, err
 }
 
 var errNoAcknowledgement = errors.New("the brokers have not acknowledged the records within the timeout")
 
-// classifyKafkaError rejects only invalid records: an operator can correct everything else. If the
+// classifyKafkaError rejects nothing, because an operator can correct these errors. If the
 // data chooses the topic, a request for an unusable one must not block later requests.
 func classifyKafkaError(err error, isTopicFromData bool) otel.Reply {
 	cause, ok := errors.AsType[*kerr.Error](err)
@@ -216,10 +264,6 @@ func classifyKafkaError(err error, isTopicFromData bool) otel.Reply {
 
 	r := newReply(deliver.Failed, "kafka_"+strings.ToLower(cause.Message), err)
 	switch cause {
-	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
-		r.Outcome = deliver.TooLarge
-	case kerr.InvalidRecord:
-		r.Outcome = deliver.Rejected
 	case kerr.SaslAuthenticationFailed, kerr.ClusterAuthorizationFailed:
 		r.Outcome = deliver.Barred
 	case kerr.InvalidTopicException, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed:

@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/kafkaexporter"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/batchpersignal"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/pdatautil"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.opentelemetry.io/collector/client"
 	"go.opentelemetry.io/collector/pdata/pcommon"
@@ -29,7 +31,8 @@ type recordBatch struct {
 	topicKey string     // the attribute of a resource that replaces the topic; may be empty
 
 	records    []*kgo.Record
-	dropped    int // items that cannot be written
+	sources    map[*kgo.Record]wire.Request // of the records that may have several items
+	dropped    int                          // items that cannot be written
 	dropReason error
 }
 
@@ -44,6 +47,7 @@ func newRecordBatch(cfg *kafkaexporter.Config, signal wire.Signal, sender client
 		encoding: signalCfg.Encoding,
 		template: kgo.Record{Topic: signalCfg.Topic},
 		topicKey: cfg.TopicFromAttribute,
+		sources:  map[*kgo.Record]wire.Request{},
 	}
 
 	if topic := cmp.Or(sender.Get(signalCfg.TopicFromMetadataKey)...); topic != "" {
@@ -149,6 +153,10 @@ const batchOverhead = 128
 
 var errTooLarge = errors.New("an item exceeds max_message_bytes")
 
+func isTooLarge(err error) bool {
+	return err == errTooLarge || errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+}
+
 // addPart encodes items with one topic and key. It halves them until they fit, and drops a single
 // item that cannot be written.
 func (b *recordBatch) addPart(r wire.Request, template kgo.Record) {
@@ -166,6 +174,10 @@ func (b *recordBatch) addPart(r wire.Request, template kgo.Record) {
 		err = errTooLarge
 	}
 
+	if len(records) == 1 && err == nil {
+		b.sources[records[0]] = r
+	}
+
 	if err == nil {
 		b.records = append(b.records, records...)
 	} else if halves := r.Halve(); len(halves) > 1 {
@@ -175,4 +187,21 @@ func (b *recordBatch) addPart(r wire.Request, template kgo.Record) {
 		b.dropped += r.Items
 		b.dropReason = err
 	}
+}
+
+// divideRecord returns the records for the halves of one that a broker has rejected. It drops the
+// record if smaller ones are impossible or would not help.
+func (b *recordBatch) divideRecord(record *kgo.Record, cause error) []*kgo.Record {
+	source := b.sources[record]
+	if source.Items < 2 || !isTooLarge(cause) {
+		b.dropped += max(source.Items, 1)
+		b.dropReason = fmt.Errorf("write to topic %s: %w", record.Topic, cause)
+		return nil
+	}
+
+	b.records = nil
+	for _, half := range source.Halve() {
+		b.addPart(half, *record)
+	}
+	return b.records
 }

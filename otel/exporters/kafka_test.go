@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -77,6 +78,26 @@ func TestMissingTopicsAndOversizedItemsCauseNoDuplicates(t *testing.T) {
 	}
 	if want := `3100 "1" [{tenant shop}]; 3200 "2" [{tenant shop}]; `; got != want {
 		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
+func TestRecordAboveTheLimitOfTheTopicCostsNoOtherRequest(t *testing.T) {
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs"), kfake.BrokerConfigs(map[string]string{"message.max.bytes": "2000"}))
+	p := startPoster(t, Kafka(), map[string]any{"brokers": b.Address, "producer::linger": "100ms"})
+
+	var requests sync.WaitGroup
+	for _, size := range []int{1, 2, 2000, 3} {
+		requests.Go(func() {
+			r := postLogs(t, p, newLogs("", strings.Repeat("x", size)))
+			if r.Outcome != deliver.Taken || r.Rejected != size/2000 {
+				t.Errorf("%d bytes: got %+v", size, r)
+			}
+		})
+	}
+	requests.Wait()
+
+	if n := b.PartitionInfo("otlp_logs", 0).HighWatermark; n != 3 {
+		t.Errorf("%d records are stored; want 3", n)
 	}
 }
 

@@ -41,14 +41,18 @@ func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropp
 		sent.Add(ctx, int64(request.Items-dropped), metric.WithAttributes(attribute.String("exporter", r.ID.String())))
 	}
 
-	if dropped > 0 {
-		r.Logger.Warn("items dropped", zap.Int("items", dropped), zap.Error(reason))
+	if dropped == 0 {
+		return otel.Reply{}
 	}
+	r.Logger.Warn("items dropped", zap.Int("items", dropped), zap.Error(reason))
 
-	if reason == errTooLarge || reason == syscall.EMSGSIZE {
-		return otel.Reply{Rejected: dropped, DropReason: "too_large"}
+	reply := newReply(deliver.Taken, "not_encodable", reason)
+	if isTooLarge(reason) || reason == syscall.EMSGSIZE {
+		reply.Code = "too_large"
 	}
-	return otel.Reply{Rejected: dropped, DropReason: "not_encodable"}
+	reply.Rejected = dropped
+	reply.DropReason = reply.Code
+	return reply
 }
 
 // newNetworkReply returns the reply for a request to which no server has responded.
