@@ -37,3 +37,26 @@ func ReserveLines(ctx context.Context, reserved *memory.Reservation, split bufio
 		return split(data, atEOF)
 	}
 }
+
+// SkipLongLines returns a function like split that discards a line which fills the scanner's buffer
+// of maxBytes, and calls onSkip. The scanner would otherwise stop, and lose the later lines.
+func SkipLongLines(split bufio.SplitFunc, maxBytes int, onSkip func()) bufio.SplitFunc {
+	isSkipping := false
+	return func(data []byte, atEOF bool) (int, []byte, error) {
+		advance, line, err := split(data, atEOF)
+		switch {
+		case err != nil:
+		case advance == 0 && len(data) >= maxBytes:
+			if !isSkipping {
+				onSkip()
+			}
+			isSkipping = true
+			return len(data), nil, nil
+		case advance > 0 && isSkipping: // without a line, the scanner would wait for more data
+			isSkipping = false
+			next, line, err := split(data[advance:], atEOF)
+			return advance + next, line, err
+		}
+		return advance, line, err
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/listener"
 )
 
@@ -115,17 +116,20 @@ func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	defer reserved.Release()
 
 	r.stats.connections.Inc()
+	split := listener.SkipLongLines(bufio.ScanLines, maxLineBytes, func() {
+		r.stats.tooLong.Inc()
+		r.Ledger.AddFailed(accounting.Lines, 1, accounting.Failure{Error: "the line is longer than 64 KiB"})
+	})
+
 	lines := bufio.NewScanner(c)
 	lines.Buffer(nil, maxLineBytes)
-	lines.Split(listener.ReserveLines(ctx, &reserved, listener.PassOnLines(c, bufio.ScanLines)))
+	lines.Split(listener.ReserveLines(ctx, &reserved, listener.PassOnLines(c, split)))
 
 	for lines.Scan() {
 		r.handleLine(lines.Text())
 	}
 
-	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		r.stats.tooLong.Inc()
-	} else if lines.Err() != nil && ctx.Err() == nil {
+	if lines.Err() != nil && ctx.Err() == nil {
 		r.stats.readErrors.Inc()
 	}
 }

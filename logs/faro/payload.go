@@ -36,8 +36,8 @@ func (l *itemList[I]) UnmarshalJSON(value []byte) error {
 	}
 
 	var elements []json.RawMessage
-	if err := json.Unmarshal(value, &elements); err != nil {
-		return err
+	if json.Unmarshal(value, &elements) != nil {
+		elements = []json.RawMessage{value} // one item instead of a list
 	}
 
 	l.valid = nil
@@ -109,6 +109,13 @@ type meta struct {
 	}
 	Browser struct{ Name, Version, OS, Mobile, UserAgent, Language, ViewportWidth, ViewportHeight lenientString }
 	View    struct{ Name lenientString }
+}
+
+// UnmarshalJSON implements json.Unmarshaler. It leaves out the fields of the wrong type.
+func (m *meta) UnmarshalJSON(value []byte) error {
+	type fields meta
+	_ = json.Unmarshal(value, (*fields)(m)) // it continues after such a field
+	return nil
 }
 
 // Dashboards for Alloy depend on the names, the order and the formats of the fields below.

@@ -43,6 +43,10 @@ func parseJSON(in *request, b []byte) error {
 
 // parseJSONStream reads a stream. Lines that precede the labels are parsed afterwards.
 func parseJSONStream(in *request, sc *jsonScanner) error {
+	if sc.peek() != '{' {
+		return rejectJSONValue(in, sc, errors.New("a stream is not an object"))
+	}
+
 	hasLabels := false
 	var deferred []int
 	err := sc.readObject(func(key []byte) error {
@@ -81,7 +85,15 @@ func parseJSONStream(in *request, sc *jsonScanner) error {
 
 // parseJSONValues reads the lines of a stream.
 func parseJSONValues(in *request, sc *jsonScanner) error {
+	if kind := sc.peek(); kind != '[' && kind != 'n' {
+		return rejectJSONValue(in, sc, errors.New(`"values" is not a list`))
+	}
+
 	return sc.readArray(func() error {
+		if sc.peek() != '[' {
+			return rejectJSONValue(in, sc, errLineSyntax)
+		}
+
 		e := logs.Entry{Time: noTimestamp}
 		n := 0
 		var at []byte
@@ -104,7 +116,7 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 		}
 
 		if n < 2 {
-			in.rejectLine(errors.New(`a line is not ["NANOSECONDS", "text"]`))
+			in.rejectLine(errLineSyntax)
 			return nil
 		}
 
@@ -116,6 +128,17 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 		}
 		return in.addLine(e)
 	})
+}
+
+var errLineSyntax = errors.New(`a line is not ["NANOSECONDS", "text"]`)
+
+// rejectJSONValue skips the next value, and counts it as an invalid line.
+func rejectJSONValue(in *request, sc *jsonScanner, cause error) error {
+	err := sc.skipValue()
+	if err == nil {
+		in.rejectLine(cause)
+	}
+	return err
 }
 
 // parseJSONMeta reads structured metadata. A value that is not an object is ignored.
@@ -368,8 +391,8 @@ func (sc *jsonScanner) readString() ([]byte, error) {
 		}
 
 		r, n := decodeEscape(s[at:])
-		if n == 0 {
-			return nil, errSyntax
+		if n == 0 { // an unknown escape stays as it is
+			r, n = '\\', 1
 		}
 		at += n
 		to = len(utf8.AppendRune(s[:to], r))

@@ -2,7 +2,6 @@ package receive
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -90,7 +89,7 @@ func (f *Firehose) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (f *Firehose) decodeRequest(b *logsource.Batch, r *http.Request, body []byte, reserved *memory.Reservation) error {
 	var request struct {
 		Timestamp int64 // Unix ms
-		Records   []struct{ Data string }
+		Records   []json.RawMessage
 	}
 	if err := listener.DecodeJSON(body, &request, reserved); err != nil {
 		return err
@@ -104,12 +103,13 @@ func (f *Firehose) decodeRequest(b *logsource.Batch, r *http.Request, body []byt
 		"__aws_firehose_request_id", r.Header.Get(requestIDHeader),
 		"__aws_firehose_source_arn", r.Header.Get("X-Amz-Firehose-Source-Arn"))
 
-	for i, record := range request.Records {
+	for i, text := range request.Records {
+		var record struct{ Data []byte }
 		reason := "base64-decode"
-		data, err := base64.StdEncoding.DecodeString(record.Data)
-		if err == nil {
+		err := errors.New(`it is not {"data": "BASE64"}`)
+		if json.Unmarshal(text, &record) == nil {
 			reason = "gzip-deflate"
-			err = f.addRecord(b, data, common, time.UnixMilli(request.Timestamp))
+			err = f.addRecord(b, record.Data, common, time.UnixMilli(request.Timestamp))
 		}
 
 		if isMemoryError(err) {
@@ -129,10 +129,7 @@ func isMemoryError(err error) bool { return memory.IsExhausted(err) || memory.Is
 type subscriptionRecord struct {
 	Owner, LogGroup, LogStream, MessageType string
 	SubscriptionFilters                     []string
-	LogEvents                               []struct {
-		Timestamp int64 // Unix ms
-		Message   string
-	}
+	LogEvents                               []json.RawMessage
 }
 
 const (
@@ -171,7 +168,15 @@ func (f *Firehose) addRecord(b *logsource.Batch, data []byte, common []string, s
 		"__aws_cw_log_stream", s.LogStream,
 		"__aws_cw_matched_filters", strings.Join(s.SubscriptionFilters, ","),
 		"__aws_cw_msg_type", s.MessageType)...)
-	for _, e := range s.LogEvents {
+	for _, text := range s.LogEvents {
+		var e struct {
+			Timestamp int64 // Unix ms
+			Message   string
+		}
+		if json.Unmarshal(text, &e) != nil {
+			b.Add(text, sent)
+			continue
+		}
 		b.Add([]byte(e.Message), time.UnixMilli(e.Timestamp))
 	}
 	return nil

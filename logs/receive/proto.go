@@ -45,7 +45,8 @@ func parseProtoStream(in *request, b []byte) error {
 	for rest := b; len(rest) > 0; {
 		f, after, err := nextField(rest)
 		if err != nil {
-			return fmt.Errorf("read a stream: %w", err)
+			in.rejectLine(fmt.Errorf("read a stream: %w", err))
+			return nil
 		}
 		rest = after
 
@@ -59,7 +60,8 @@ func parseProtoStream(in *request, b []byte) error {
 	for len(b) > 0 {
 		f, rest, err := nextField(b)
 		if err != nil {
-			return fmt.Errorf("read a stream: %w", err)
+			in.rejectLine(fmt.Errorf("read a stream: %w", err))
+			return nil
 		}
 		b = rest
 		if f.tag != bytes2 {
@@ -68,7 +70,8 @@ func parseProtoStream(in *request, b []byte) error {
 
 		e, err := in.parseEntry(f.bytes)
 		if err != nil {
-			return fmt.Errorf("read a line: %w", err)
+			in.rejectLine(fmt.Errorf("read a line: %w", err))
+			continue
 		}
 		if err := in.addLine(e); err != nil {
 			return err

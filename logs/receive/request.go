@@ -192,6 +192,7 @@ func (in *request) addLine(e logs.Entry) error {
 // rejectLine records and counts an invalid line.
 func (in *request) rejectLine(err error) {
 	in.metaPairs = 0
+	in.metaBuilder.Reset()
 	in.rejections.add(err)
 	in.rejections.lines++
 	in.receiver.metrics.dropped.WithLabelValues(byContent).Inc()

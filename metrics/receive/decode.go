@@ -18,7 +18,8 @@ type decodedRequest struct {
 	series    []series
 	families  []telemetry.Metadata // version 1.0 only, which sends metadata separately from series
 	errs      []error              // the first maxReportedErrors
-	numErrors int                  // number of skipped series and exemplars
+	numErrors int                  // number of skipped series, histograms and exemplars
+	samples   int                  // number of sent samples and histograms, including the skipped ones
 }
 
 // A series is one series of a request. Times are Unix milliseconds.
@@ -43,7 +44,7 @@ const (
 	maxSeriesBytes    = 8 << 20 // of a label set, as for a scraped series
 )
 
-// addError records why a series or exemplar was skipped, for the response.
+// addError records why a series, histogram or exemplar was skipped, for the response.
 func (r *decodedRequest) addError(err error) {
 	r.numErrors++
 	if len(r.errs) < maxReportedErrors {
@@ -51,12 +52,21 @@ func (r *decodedRequest) addError(err error) {
 	}
 }
 
-// addExemplarError is like addError. It formats the labels of the series only for a reported error.
-func (r *decodedRequest) addExemplarError(of telemetry.Labels, err error) {
+// addItemError is like addError. It formats the labels of the series only for a reported error.
+func (r *decodedRequest) addItemError(item string, of telemetry.Labels, err error) {
 	if len(r.errs) < maxReportedErrors {
-		err = fmt.Errorf("exemplar of %.1000s: %w", of, err)
+		err = fmt.Errorf("%s of %.1000s: %w", item, of, err)
 	}
 	r.addError(err)
+}
+
+// countSkipped returns the number of samples and histograms that were skipped.
+func (r *decodedRequest) countSkipped() int {
+	n := r.samples
+	for _, s := range r.series {
+		n -= len(s.samples) + len(s.histograms)
+	}
+	return n
 }
 
 // joinErrors returns the recorded errors as one, or nil.

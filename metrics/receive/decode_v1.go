@@ -50,6 +50,7 @@ var typesV1 = map[prompb.MetricMetadata_MetricType]model.MetricType{
 
 // addV1 adds ts to the request, or records an error.
 func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
+	r.samples += len(ts.Samples) + len(ts.Histograms)
 	lset, err := decodeLabelsV1(ts.Labels, builder, (*labelBuilder).buildSeriesLabels)
 	if err != nil {
 		r.addError(err)
@@ -64,8 +65,8 @@ func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 	for i := range ts.Histograms {
 		h, err := decodeHistogramV1(&ts.Histograms[i])
 		if err != nil {
-			r.addError(fmt.Errorf("histogram of %s: %w", lset, err))
-			return
+			r.addItemError("histogram", lset, err)
+			continue
 		}
 		s.histograms = append(s.histograms, h)
 	}
@@ -73,7 +74,7 @@ func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 	for _, e := range ts.Exemplars {
 		lset, err := decodeLabelsV1(e.Labels, builder, (*labelBuilder).buildLabels)
 		if err != nil {
-			r.addExemplarError(s.labels, err)
+			r.addItemError("exemplar", s.labels, err)
 			continue
 		}
 		s.exemplars = append(s.exemplars, exemplar.Exemplar{

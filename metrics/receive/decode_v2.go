@@ -66,6 +66,7 @@ type decoderV2 struct {
 
 // addSeries adds ts to the request, or records an error.
 func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
+	d.out.samples += len(ts.Samples) + len(ts.Histograms)
 	s, err := d.decodeSeries(ts)
 	if err != nil {
 		d.out.addError(err)
@@ -76,7 +77,7 @@ func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
 		e := &ts.Exemplars[i]
 		lset, err := d.decodeLabels(e.LabelsRefs, (*labelBuilder).buildLabels)
 		if err != nil {
-			d.out.addExemplarError(s.labels, err)
+			d.out.addItemError("exemplar", s.labels, err)
 			continue
 		}
 		s.exemplars = append(s.exemplars, exemplar.Exemplar{
@@ -113,7 +114,8 @@ func (d *decoderV2) decodeSeries(ts *writev2.TimeSeries) (series, error) {
 	for i := range ts.Histograms {
 		h, err := decodeHistogramV2(&ts.Histograms[i])
 		if err != nil {
-			return series{}, fmt.Errorf("histogram of %s: %w", lset, err)
+			d.out.addItemError("histogram", lset, err)
+			continue
 		}
 		s.histograms = append(s.histograms, h)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/snappy"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/memory"
 )
 
@@ -151,6 +152,8 @@ func (r *Receiver) handleWrite(
 	}
 
 	if err := in.joinErrors(); err != nil {
+		failure := accounting.Failure{Error: "the samples or their labels are not valid", Content: err.Error(), Status: accounting.InvalidInput}
+		s.conf.Flow.Ledger().AddFailed(accounting.Samples, in.countSkipped(), failure)
 		return n, statusErrorf(http.StatusBadRequest, "%w", err)
 	}
 	return n, nil

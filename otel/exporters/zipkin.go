@@ -66,28 +66,45 @@ func (e *zipkinExporter) Post(ctx context.Context, request wire.Request) otel.Re
 		return newReply(deliver.Rejected, "signal", fmt.Errorf("cannot send %s to Zipkin", request.Signal))
 	}
 
-	body, err := e.encodeSpans(request)
-	if err != nil {
-		return newReply(deliver.Rejected, "encoding", err)
+	var dropped int
+	body, reason := e.encodeSpans(request.Body)
+	if reason != nil {
+		body, dropped = e.encodeValidSpans(request.Body)
+	}
+	if reason != nil && body == nil {
+		return newReply(deliver.Rejected, "encoding", reason)
 	}
 
 	reply := e.sendSpans(ctx, body)
 	outcome := reply.Outcome()
 	switch outcome {
 	case deliver.Taken:
-		return e.acceptRequest(ctx, request, 0, nil)
+		return e.acceptRequest(ctx, request, dropped, reason)
 	case deliver.Refused:
 		outcome = deliver.Rejected
 	}
 	return otel.Reply{Answer: reply.Answer(outcome, deliver.Unnamed)}
 }
 
-func (e *zipkinExporter) encodeSpans(request wire.Request) ([]byte, error) {
-	if request.Items == 0 {
+// encodeValidSpans leaves out the spans that Zipkin's model cannot hold, such as one without an ID.
+// body is nil if no span remains.
+func (e *zipkinExporter) encodeValidSpans(request []byte) (body []byte, dropped int) {
+	kept, dropped := wire.Traces.Prune(request, func(part []byte) bool {
+		_, err := e.encodeSpans(part)
+		return err == nil
+	})
+	if kept != nil {
+		body, _ = e.encodeSpans(kept)
+	}
+	return body, dropped
+}
+
+func (e *zipkinExporter) encodeSpans(request []byte) ([]byte, error) {
+	if len(request) == 0 {
 		return e.serializer.Serialize([]*model.SpanModel{}) // in JSON, nil would not be a list
 	}
 
-	data, err := new(ptrace.ProtoUnmarshaler).UnmarshalTraces(request.Body)
+	data, err := new(ptrace.ProtoUnmarshaler).UnmarshalTraces(request)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package receivers
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/apache/thrift/lib/go/thrift"
@@ -40,38 +39,9 @@ func describeRequests() (zipkin, jaeger *decodesize.Message) {
 
 // estimateZipkinJSON is like decodesize.EstimateJSON for Zipkin's spans.
 func estimateZipkinJSON(text []byte) (int, error) {
-	if hasNullElement(text) {
-		return 0, errors.New("an array of spans or annotations has the element null")
-	}
-
 	bytes, err := decodesize.EstimateJSON(text)
 	return jsonFactor * bytes, err
 }
-
-// hasNullElement reports whether an array contains null, for which the translator panics.
-func hasNullElement(text []byte) bool {
-	var last byte // outside strings and white space
-	inString := false
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case inString && c == '\\':
-			i++
-		case c == '"':
-			inString = !inString
-			last = c
-		case inString, c <= ' ':
-		case c == 'n' && precedesElement(last):
-			return true
-		default:
-			last = c
-		}
-	}
-	return false
-}
-
-// precedesElement reports whether a value after c is an element of an array. In an object, a key
-// follows the comma.
-func precedesElement(c byte) bool { return c == '[' || c == ',' }
 
 // A thriftCounter counts the structs that thrift.Skip passes.
 type thriftCounter struct {

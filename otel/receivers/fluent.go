@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
@@ -173,6 +174,9 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 	end := func(ctx context.Context, _ string, n int, err error) { r.report.EndLogsOp(ctx, "fluent", n, err) }
 	consume := func(ctx context.Context, d plog.Logs) error { return r.next.ConsumeLogs(context.WithoutCancel(ctx), d) }
 	err = forwardAndCount(reserved.AllowCopies(ctx), m.logs, n, consume, r.report.StartLogsOp, end)
+	if m.invalid.Items > 0 && err == nil {
+		m.invalid.CountAsFailed(accounting.FromContext(ctx), accounting.LogRecords)
+	}
 
 	switch {
 	case m.chunk == "":

@@ -1,6 +1,7 @@
 package receivers
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,11 +14,13 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/telemetry/otlpjson"
 )
 
 const (
 	fluentTagAttribute = "fluent.tag"
 	maxFluentDepth     = 100  // of a value
+	maxFluentKeyDepth  = 2    // a list of scalars; each further level could double its text
 	maxFluentFields    = 4096 // of a map; adding one takes time in proportion to the others
 
 	// The memory of decoded elements, and the step in which it is reserved.
@@ -32,6 +35,8 @@ type fluentDecoder struct {
 	err      error
 	reserved *memory.Reservation
 	spare    int // reserved bytes that are not used yet
+
+	invalid otlpjson.PartialError // the entries that were skipped
 }
 
 func (d *fluentDecoder) fail(err error) {
@@ -91,30 +96,84 @@ func (d *fluentDecoder) readText() string {
 	return string(b)
 }
 
-// decodeEntry appends [time, record] to records.
+// decodeEntry appends [time, record] to records. It skips an invalid entry.
 func (d *fluentDecoder) decodeEntry(tag string, records plog.LogRecordSlice) {
+	defer d.skipIfInvalid(d.rest, 1)
+
+	d.reserve(fluentRecordBytes + len(tag)) // each record is encoded with the tag
 	if d.readArrayHeader() != 2 {
 		d.fail(errors.New("an entry is not [time, record]"))
 	}
-
-	record := records.AppendEmpty()
-	d.decodeRecord(record)
-	d.reserve(len(tag)) // each record is encoded with it
-	record.Attributes().PutStr(fluentTagAttribute, tag)
+	d.decodeRecord(tag, records)
 }
 
-// decodeRecord reads a time and a record.
-func (d *fluentDecoder) decodeRecord(to plog.LogRecord) {
-	d.reserve(fluentRecordBytes)
-	to.SetTimestamp(pcommon.NewTimestampFromTime(d.readTime()))
+// skipIfInvalid recovers from an error in the values at start, and counts them as one invalid entry.
+func (d *fluentDecoder) skipIfInvalid(start []byte, values int) {
+	if d.err == nil || memory.IsExhausted(d.err) || memory.IsTooLarge(d.err) {
+		return
+	}
 
-	for n := d.readMapHeader(); n > 0 && d.err == nil; n-- {
-		if key := d.readText(); key == "message" || key == "log" {
-			d.decodeValue(to.Body(), maxFluentDepth)
-		} else {
-			d.decodeValue(to.Attributes().PutEmpty(key), maxFluentDepth)
+	d.invalid.Items++
+	d.invalid.Cause = cmp.Or(d.invalid.Cause, d.err)
+	d.err = nil
+
+	d.rest = start
+	for range values {
+		var err error
+		d.rest, err = msgp.Skip(d.rest)
+		if err != nil { // the start of the next entry is unknown
+			d.rest = nil
 		}
 	}
+}
+
+// decodeRecord reads a time and a record, and appends them to records if they are valid.
+func (d *fluentDecoder) decodeRecord(tag string, records plog.LogRecordSlice) {
+	record := plog.NewLogRecord()
+	record.SetTimestamp(pcommon.NewTimestampFromTime(d.readTime()))
+
+	fields := record.Attributes()
+	d.decodeFields(fields, maxFluentDepth)
+	putField(fields, fluentTagAttribute).SetStr(tag)
+
+	for _, key := range []string{"message", "log"} {
+		if body, ok := fields.Get(key); ok {
+			body.MoveTo(record.Body())
+			fields.RemoveIf(func(k string, _ pcommon.Value) bool { return k == key }) // Remove would reorder them
+			break
+		}
+	}
+
+	if d.err == nil {
+		record.MoveTo(records.AppendEmpty())
+	}
+}
+
+// decodeFields reads a map. Keys of other types become text.
+func (d *fluentDecoder) decodeFields(to pcommon.Map, depth int) {
+	for n := d.readMapHeader(); n > 0 && d.err == nil; n-- {
+		d.decodeValue(putField(to, d.readKey()), depth)
+	}
+}
+
+func (d *fluentDecoder) readKey() string {
+	if msgp.NextType(d.rest) == msgp.StrType {
+		return d.readText()
+	}
+
+	key := pcommon.NewValueEmpty()
+	d.decodeValue(key, maxFluentKeyDepth)
+	return key.AsString()
+}
+
+// putField adds an empty field. An earlier one with that key is renamed.
+func putField(fields pcommon.Map, key string) pcommon.Value {
+	if _, exists := fields.Get(key); exists {
+		renamed := fields.PutEmpty("exported_" + key)
+		earlier, _ := fields.Get(key) // PutEmpty may have moved it
+		earlier.MoveTo(renamed)
+	}
+	return fields.PutEmpty(key)
 }
 
 // readTime reads Unix seconds or an EventTime. Fluent Bit sends [time, metadata] since version 2.1.
@@ -128,6 +187,14 @@ func (d *fluentDecoder) readTime() time.Time {
 
 	if t, ok := d.readEventTime(); ok {
 		return t
+	}
+
+	switch msgp.NextType(d.rest) {
+	case msgp.Float32Type, msgp.Float64Type:
+		return time.UnixMicro(int64(math.Round(1e6 * d.readValue(msgp.ReadFloat64Bytes)))) // a float has no more digits
+	case msgp.NilType:
+		d.readValue(skipFluentValue)
+		return time.Unix(0, 0) // unknown
 	}
 	return time.Unix(d.readValue(msgp.ReadInt64Bytes), 0)
 }
@@ -147,7 +214,7 @@ func (d *fluentDecoder) readEventTime() (t time.Time, ok bool) {
 func (d *fluentDecoder) decodeValue(to pcommon.Value, depth int) {
 	d.reserve(fluentValueBytes)
 	if depth == 0 {
-		d.fail(fmt.Errorf("a value is nested more than %d levels deep", maxFluentDepth))
+		d.fail(errors.New("a value is nested too deeply"))
 	}
 
 	switch msgp.NextType(d.rest) {
@@ -172,11 +239,7 @@ func (d *fluentDecoder) decodeValue(to pcommon.Value, depth int) {
 			d.decodeValue(list.AppendEmpty(), depth-1)
 		}
 	case msgp.MapType:
-		n := d.readMapHeader()
-		fields := to.SetEmptyMap()
-		for ; n > 0 && d.err == nil; n-- {
-			d.decodeValue(fields.PutEmpty(d.readText()), depth-1)
-		}
+		d.decodeFields(to.SetEmptyMap(), depth-1)
 	default:
 		if t, ok := d.readEventTime(); ok {
 			to.SetStr(t.UTC().Format(time.RFC3339Nano))

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/telemetry/otlpjson"
 )
 
 // In the Forward protocol of Fluentd and Fluent Bit, a message is a MessagePack array in one of
@@ -32,6 +33,8 @@ var errFluentTooLarge = fmt.Errorf("the message has more than %d MiB", maxFluent
 type fluentMessage struct {
 	logs  plog.Logs
 	chunk string // the ID to acknowledge; empty: the sender expects no acknowledgement
+
+	invalid otlpjson.PartialError // the entries that logs lacks
 }
 
 // encodeAck returns the response to a message with a chunk.
@@ -125,8 +128,15 @@ func copyFluentObject(out io.Writer, in *msgp.Reader) error {
 // decodeMessage decodes a whole message.
 func (d *fluentDecoder) decodeMessage() (fluentMessage, error) {
 	m := fluentMessage{logs: plog.NewLogs()}
+	if msgp.IsNil(d.rest) { // a heartbeat
+		return m, nil
+	}
+
 	elements := d.readArrayHeader()
 	tag := d.readText()
+	if d.err != nil || elements < 2 {
+		return fluentMessage{}, errors.New("decode a message: it does not begin with a tag and data")
+	}
 	records := m.logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 
 	// The type of the second element selects the mode.
@@ -141,9 +151,9 @@ func (d *fluentDecoder) decodeMessage() (fluentMessage, error) {
 		packed = d.readBytes()
 	default:
 		used = 3
-		record := records.AppendEmpty()
-		record.Attributes().PutStr(fluentTagAttribute, tag)
-		d.decodeRecord(record)
+		start := d.rest
+		d.decodeRecord(tag, records)
+		d.skipIfInvalid(start, 2)
 	}
 
 	if elements != used && elements != used+1 {
@@ -166,6 +176,8 @@ func (d *fluentDecoder) decodeMessage() (fluentMessage, error) {
 	if d.err != nil {
 		return fluentMessage{}, fmt.Errorf("decode a message: %w", d.err)
 	}
+
+	m.invalid = d.invalid
 	return m, nil
 }
 

@@ -42,6 +42,9 @@ func readFluentMessage(b []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if m.logs.LogRecordCount() == 0 {
+		return "", m.invalid.Cause
+	}
 	text := m.chunk
 	for _, r := range m.logs.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().All() {
 		text += fmt.Sprintf("|%d %s %v", r.Timestamp(), r.Body().AsString(), r.Attributes().AsRaw())
@@ -68,6 +71,37 @@ func TestAllFluentModesGiveTheSameRecords(t *testing.T) {
 	f(list{"t", 1, fields{"log": "a"}, fields{"chunk": "id"}}, "id|1000000000 a map[fluent.tag:t]")
 	f(list{"t", 0, fields{"v": list{true, nil, -1, uint64(math.MaxUint64), float32(0.5), fields{"k": eventTime}}}},
 		"|0  map[fluent.tag:t v:[true <nil> -1 18446744073709551615 0.5 map[k:1970-01-01T00:00:02.000000005Z]]]")
+}
+
+func TestOddFluentRecordsKeepAllFields(t *testing.T) {
+	f := func(time any, pairs list, want string) {
+		t.Helper()
+		message := msgp.AppendMapHeader(append([]byte("\x93\xa1t"), encodeMessagePack(time)...), uint32(len(pairs)/2))
+		if got, err := readFluentMessage(append(message, encodeMessagePack(pairs...)...)); got != want || err != nil {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+	f(1.25, list{"log", "a", "message", "b"}, "|1250000000 b map[fluent.tag:t log:a]")
+	f(nil, list{"message", "b", "log", "a"}, "|0 b map[fluent.tag:t log:a]")
+	f(0, list{200, 1, true, 2, list{1, 2}, 3}, "|0  map[200:1 [1,2]:3 fluent.tag:t true:2]")
+	f(0, list{200, 1, "200", 2, "fluent.tag", "own"}, "|0  map[200:2 exported_200:1 exported_fluent.tag:own fluent.tag:t]")
+}
+
+func TestOddFluentMessagesKeepTheConnection(t *testing.T) {
+	account, _ := memorytest.NewAccount(20 << 20)
+	reserved := account.ReserveForRequest()
+	truncated := append(encodeMessagePack(list{1, fields{}}), "\x92\x01"...)
+	in := newFluentReader(bytes.NewReader(encodeMessagePack(nil, list{"t", 1, "text", fields{"chunk": "id"}}, list{"t", truncated})))
+
+	for _, want := range []string{`0 0 ""`, `0 1 "id"`, `1 1 ""`} {
+		m, err := in.readMessage(&reserved)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprintf("%d %d %q", m.logs.LogRecordCount(), m.invalid.Items, m.chunk); got != want {
+			t.Errorf("valid and invalid records, and the chunk: got %s; want %s", got, want)
+		}
+	}
 }
 
 func TestAnnouncedFluentSizesAndBombsAreRejected(t *testing.T) {

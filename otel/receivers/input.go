@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/text/encoding"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
@@ -122,7 +123,11 @@ func (in *input) readPacket(socket net.PacketConn, data []byte, from net.Addr) {
 
 func (in *input) readConnection(conn net.Conn) {
 	if !in.settings.OneLogPerPacket {
-		in.readLines(conn, listener.PassOnLines(conn, in.split), conn.LocalAddr(), conn.RemoteAddr())
+		split := in.split
+		if in.settings.SplitFuncBuilder == nil { // with octet counting, the end of a skipped message is unknown
+			split = listener.SkipLongLines(split, int(in.settings.MaxLogSize), func() { in.countLongLine(conn.RemoteAddr()) })
+		}
+		in.readLines(conn, listener.PassOnLines(conn, split), conn.LocalAddr(), conn.RemoteAddr())
 		return
 	}
 
@@ -138,6 +143,11 @@ func (in *input) readConnection(conn net.Conn) {
 	if !in.readLines(first, listener.PassOnLines(conn, splitAtEnd), conn.LocalAddr(), conn.RemoteAddr()) {
 		_, _ = io.Copy(io.Discard, conn)
 	}
+}
+
+func (in *input) countLongLine(peer net.Addr) {
+	failure := accounting.Failure{Error: "a line is longer than max_log_size", Example: "from " + peer.String()}
+	accounting.FromContext(in.cfg.servers.Context()).AddFailed(accounting.LogRecords, 1, failure)
 }
 
 // readLines emits the lines of r. It reserves memory before growing its buffer.

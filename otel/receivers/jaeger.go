@@ -1,9 +1,11 @@
 package receivers
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"time"
@@ -21,10 +23,13 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/listener"
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/servers"
+	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/telemetry/otlpjson"
 )
 
 // Jaeger returns the factory of a receiver for Jaeger's collector and agent protocols.
@@ -70,10 +75,8 @@ func (r *jaegerReceiver) Start(ctx context.Context, host component.Host) error {
 	}
 
 	if cfg := r.cfg.Protocols.ThriftHTTP.Get(); cfg != nil {
-		estimate := func(*http.Request) func([]byte) (int, error) { return estimateBinaryThrift(thrift.STRUCT) }
-		handler := admitRequests(&r.Servers, estimate, http.HandlerFunc(r.library.HandleThriftHTTPBatch))
 		mux := http.NewServeMux()
-		mux.Handle("POST /api/traces", handler)
+		mux.HandleFunc("POST /api/traces", r.serveThrift)
 		errs = append(errs, r.ServeHTTP(cfg, mux))
 	}
 
@@ -84,18 +87,41 @@ func (r *jaegerReceiver) Start(ctx context.Context, host component.Host) error {
 	return errors.Join(errs...)
 }
 
-func (r *jaegerReceiver) postSpans(ctx context.Context, body []byte, reserved *memory.Reservation) error {
+// serveThrift reserves the memory of a request before the library gets it.
+func (r *jaegerReceiver) serveThrift(w http.ResponseWriter, request *http.Request) {
+	reserved := r.Memory().ReserveForRequest()
+	defer reserved.Release()
+
+	body, err := admitBody(request, estimateBinaryThrift(thrift.STRUCT), &reserved)
+	if err != nil {
+		writeTextStatus(w, err)
+		return
+	}
+
+	request = request.WithContext(reserved.AllowCopies(request.Context()))
+	request.Body = io.NopCloser(bytes.NewReader(body))
+	r.library.HandleThriftHTTPBatch(w, request)
+}
+
+func (r *jaegerReceiver) postSpans(ctx context.Context, body []byte, reserved *memory.Reservation) ([]byte, error) {
 	if err := servers.ReserveDecoded(reserved, body, jaegerRequest.Estimate); err != nil {
-		return err
+		return nil, err
 	}
 
-	var request api_v2.PostSpansRequest
-	if err := request.Unmarshal(body); err != nil {
-		return otel.ConvertRequestError(err).Err()
+	request, err := skipInvalid(wire.NewPruner(1, 1), func(body []byte) (*api_v2.PostSpansRequest, error) {
+		request := new(api_v2.PostSpansRequest)
+		return request, request.Unmarshal(body)
+	})(body)
+	invalid, isPartial := errors.AsType[*otlpjson.PartialError](err)
+	if err != nil && !isPartial {
+		return nil, otel.ConvertRequestError(err).Err()
 	}
 
-	_, err := r.library.PostSpans(reserved.AllowCopies(ctx), &request)
-	return servers.ConvertConsumerError(err)
+	_, err = r.library.PostSpans(reserved.AllowCopies(ctx), request)
+	if isPartial && err == nil {
+		invalid.CountAsFailed(accounting.FromContext(r.Context()), accounting.Spans)
+	}
+	return nil, servers.ConvertConsumerError(err)
 }
 
 // serveAgent receives batches over UDP, unless cfg is nil.

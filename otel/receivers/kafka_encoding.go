@@ -4,18 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/apache/thrift/lib/go/thrift"
 	"github.com/gogo/protobuf/jsonpb"
 	model "github.com/jaegertracing/jaeger-idl/model/v1"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/translator/azure"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/translator/jaeger"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/translator/zipkin/zipkinv1"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/translator/zipkin/zipkinv2"
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/plog"
@@ -26,6 +25,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/divvy-collector/divvy/base/decodesize"
+	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/otlpjson"
 )
 
@@ -45,7 +45,7 @@ func findEncoding[D any](name string, known map[string]recordEncoding[D]) (recor
 
 func findMetricsEncoding(name string) (recordEncoding[pmetric.Metrics], error) {
 	return findEncoding(name, map[string]recordEncoding[pmetric.Metrics]{
-		"otlp_proto": {decodesize.OTLPMetrics.Estimate, new(pmetric.ProtoUnmarshaler).UnmarshalMetrics},
+		"otlp_proto": {decodesize.OTLPMetrics.Estimate, skipInvalid(wire.Metrics.Prune, new(pmetric.ProtoUnmarshaler).UnmarshalMetrics)},
 		"otlp_json":  {decodesize.EstimateJSON, otlpjson.Tolerate(new(pmetric.JSONUnmarshaler).UnmarshalMetrics)},
 	})
 }
@@ -53,13 +53,13 @@ func findMetricsEncoding(name string) (recordEncoding[pmetric.Metrics], error) {
 func findTracesEncoding(name string) (recordEncoding[ptrace.Traces], error) {
 	unmarshalJSON := func(s *model.Span, text []byte) error { return jsonpb.Unmarshal(bytes.NewReader(text), s) }
 	return findEncoding(name, map[string]recordEncoding[ptrace.Traces]{
-		"otlp_proto":    {decodesize.OTLPTraces.Estimate, new(ptrace.ProtoUnmarshaler).UnmarshalTraces},
+		"otlp_proto":    {decodesize.OTLPTraces.Estimate, skipInvalid(wire.Traces.Prune, new(ptrace.ProtoUnmarshaler).UnmarshalTraces)},
 		"otlp_json":     {decodesize.EstimateJSON, otlpjson.Tolerate(new(ptrace.JSONUnmarshaler).UnmarshalTraces)},
 		"jaeger_proto":  {jaegerRequest[1].Inner[1].Inner.Estimate, newJaegerDecoder((*model.Span).Unmarshal)},
 		"jaeger_json":   {estimateZipkinJSON, newJaegerDecoder(unmarshalJSON)},
-		"zipkin_proto":  {zipkinSpans.Estimate, zipkinv2.NewProtobufTracesUnmarshaler(false, false).UnmarshalTraces},
-		"zipkin_json":   {estimateZipkinJSON, zipkinv2.NewJSONTracesUnmarshaler(false).UnmarshalTraces},
-		"zipkin_thrift": {estimateBinaryThrift(thrift.LIST), zipkinv1.NewThriftTracesUnmarshaler().UnmarshalTraces},
+		"zipkin_proto":  newZipkinProto(false, false),
+		"zipkin_json":   newZipkinJSON(zipkinv2.NewJSONTracesUnmarshaler(false)),
+		"zipkin_thrift": newZipkinThrift(),
 	})
 }
 
@@ -84,9 +84,9 @@ func findLogsEncoding(name string) (recordEncoding[plog.Logs], error) {
 	}
 
 	return findEncoding(name, map[string]recordEncoding[plog.Logs]{
-		"otlp_proto":          {decodesize.OTLPLogs.Estimate, new(plog.ProtoUnmarshaler).UnmarshalLogs},
+		"otlp_proto":          {decodesize.OTLPLogs.Estimate, skipInvalid(wire.Logs.Prune, new(plog.ProtoUnmarshaler).UnmarshalLogs)},
 		"otlp_json":           {decodesize.EstimateJSON, otlpjson.Tolerate(new(plog.JSONUnmarshaler).UnmarshalLogs)},
-		"azure_resource_logs": {decodesize.EstimateJSON, azure.ResourceLogsUnmarshaler{Logger: zap.NewNop()}.UnmarshalLogs},
+		"azure_resource_logs": {decodesize.EstimateJSON, decodeAzureLogs},
 		"raw":                 {estimateText, newBodyDecoder(func(value []byte) (any, error) { return value, nil })},
 		"text":                {estimateText, newBodyDecoder(func(value []byte) (any, error) { return charset.NewDecoder().String(string(value)) })},
 		"json": {decodesize.EstimateJSON, newBodyDecoder(func(value []byte) (body any, err error) {
@@ -94,6 +94,26 @@ func findLogsEncoding(name string) (recordEncoding[plog.Logs], error) {
 			return body, err
 		})},
 	})
+}
+
+func decodeAzureLogs(value []byte) (plog.Logs, error) {
+	var message struct{ Records json.RawMessage }
+	if err := json.Unmarshal(value, &message); err != nil {
+		return plog.Logs{}, err
+	}
+
+	return skipInvalid(pruneJSONList, func(list []byte) (plog.Logs, error) {
+		var records []struct{}
+		if err := json.Unmarshal(list, &records); err != nil {
+			return plog.Logs{}, errors.New(`"records" is not a list of objects`)
+		}
+
+		data, err := azure.ResourceLogsUnmarshaler{Logger: zap.NewNop()}.UnmarshalLogs(fmt.Appendf(nil, `{"records":%s}`, list))
+		if err == nil && data.LogRecordCount() < len(records) { // the library only logs this
+			err = errors.New("a resource log has no valid time")
+		}
+		return data, err
+	})(message.Records)
 }
 
 // newBodyDecoder returns a decoder for records that are the body of one log record.

@@ -117,9 +117,9 @@ func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error)
 // listMethods returns the gRPC methods of the signals that have a consumer.
 func (in *otlpReceiver) listMethods() (methods []servers.Method) {
 	for _, signal := range in.listSignals() {
-		handle := func(ctx context.Context, body []byte, reserved *memory.Reservation) error {
-			_, err := in.consumeRequest(ctx, otlpRequest{signal: signal, body: body, report: in.grpc}, reserved)
-			return err
+		handle := func(ctx context.Context, body []byte, reserved *memory.Reservation) ([]byte, error) {
+			invalid, err := in.consumeRequest(ctx, otlpRequest{signal: signal, body: body, report: in.grpc}, reserved)
+			return encodeResponse(invalid), err
 		}
 		methods = append(methods, servers.Method{Name: signal.Method(), Handle: handle})
 	}

@@ -46,21 +46,37 @@ func decodeOTLP[R exportRequest](
 		return decoded, nil, err
 	}
 
+	decode := skipInvalid(r.signal.Prune, func(body []byte) (R, error) {
+		request := newRequest()
+		return request, request.UnmarshalProto(body)
+	})
 	if r.isJSON {
-		decoded, err = otlpjson.Decode(r.body, func(text []byte) (R, error) {
+		decode = otlpjson.Tolerate(func(text []byte) (R, error) {
 			request := newRequest()
 			return request, request.UnmarshalJSON(text)
 		})
-	} else {
-		decoded = newRequest()
-		err = decoded.UnmarshalProto(r.body)
 	}
 
+	decoded, err = decode(r.body)
 	invalid, isPartial := errors.AsType[*otlpjson.PartialError](err)
 	if err != nil && !isPartial {
 		return decoded, nil, otel.ConvertRequestError(err).Err()
 	}
 	return decoded, invalid, nil
+}
+
+// encodeResponse returns the response to an accepted request in protobuf. All signals have the same
+// field numbers. invalid may be nil.
+func encodeResponse(invalid *otlpjson.PartialError) []byte {
+	if invalid == nil {
+		return nil
+	}
+
+	response := plogotlp.NewExportResponse()
+	response.PartialSuccess().SetRejectedLogRecords(int64(invalid.Items))
+	response.PartialSuccess().SetErrorMessage(invalid.Error())
+	body, _ := response.MarshalProto() // it cannot fail
+	return body
 }
 
 // validate returns r for a Forwarder, with an estimator of its decoded size. That is nil if r must

@@ -28,10 +28,6 @@ const (
 	typeJSON     = "application/json"
 )
 
-// otlpSuccessBodies has the response to an accepted request, by content type. It is the same for all
-// signals.
-var otlpSuccessBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
-
 // newMux returns the handler for the signals that have a consumer.
 func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) (http.Handler, error) {
 	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{
@@ -108,11 +104,15 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 		}
 
 		w.Header().Set("Content-Type", format)
+		if format == typeProtobuf {
+			_, _ = w.Write(encodeResponse(invalid))
+			return
+		}
 		if invalid != nil {
 			writePartialSuccess(w, signal, invalid)
 			return
 		}
-		_, _ = io.WriteString(w, otlpSuccessBodies[format])
+		_, _ = io.WriteString(w, "{}")
 	}
 }
 

@@ -21,13 +21,13 @@ const (
 	defaultMaxMessageBytes = 4 << 20 // of gRPC
 )
 
-// A Method is a unary gRPC method with an empty response.
+// A Method is a unary gRPC method.
 type Method struct {
 	Name string // /service/method
 
 	// Handle gets the encoded request and the reservation that holds it. It must not keep the
-	// bytes. Its error is a status.
-	Handle func(ctx context.Context, body []byte, reserved *memory.Reservation) error
+	// bytes. It returns the encoded response, or a status.
+	Handle func(ctx context.Context, body []byte, reserved *memory.Reservation) ([]byte, error)
 }
 
 // describeService returns the service of a method. It is declared as a stream, whose handler runs
@@ -47,10 +47,11 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 			return otel.ConvertRequestError(err).Err()
 		}
 
-		if err := m.Handle(stream.Context(), body, &reserved); err != nil {
+		response, err := m.Handle(stream.Context(), body, &reserved)
+		if err != nil {
 			return err
 		}
-		return stream.SendMsg(struct{}{})
+		return stream.SendMsg(response)
 	}
 
 	handle := func(_ any, stream grpc.ServerStream) error {
@@ -75,9 +76,11 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 
 var bodies memory.BufferPool
 
-// An emptyCodec encodes empty responses. Requests are read without a codec.
-type emptyCodec struct{}
+// A rawCodec passes encoded responses on. Requests are read without a codec.
+type rawCodec struct{}
 
-func (emptyCodec) Name() string                         { return "proto" }
-func (emptyCodec) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
-func (emptyCodec) Unmarshal(mem.BufferSlice, any) error { return nil }
+func (rawCodec) Name() string { return "proto" }
+func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
+	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
+}
+func (rawCodec) Unmarshal(mem.BufferSlice, any) error { return nil }

@@ -154,7 +154,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	}
 	options = append(options,
 		configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)),
-		configgrpc.WithGrpcServerOption(grpc.ForceServerCodecV2(emptyCodec{})))
+		configgrpc.WithGrpcServerOption(grpc.ForceServerCodecV2(rawCodec{})))
 
 	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, options...)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package wire validates, halves and repairs OTLP requests in protobuf without decoding them. It is
-// pure.
+// Package wire validates, halves, prunes and repairs OTLP requests in protobuf without decoding them.
+// It is pure.
 //
 //	request ─1─► resource ─2─► scope ─2─► span, log record
 //	                                 └2─► metric ─5, 7, 9, 10, 11─► data ─1─► data point

@@ -48,7 +48,8 @@ func FuzzRequest(f *testing.F) {
 		}
 		next, w := &recorder{}, httptest.NewRecorder()
 		fuzztest.CheckCost(t, len(query)+len(body), func() { New(Config{Next: next}).ServeHTTP(w, req) })
-		if w.Code != http.StatusOK && len(next.got) > 0 {
+		isPartial := bytes.Contains(w.Body.Bytes(), []byte("the valid profiles were accepted"))
+		if w.Code != http.StatusOK && isPartial != (len(next.got) > 0) {
 			t.Errorf("got %d %q, but %d profiles were forwarded", w.Code, w.Body, len(next.got))
 		}
 		for _, p := range next.got {

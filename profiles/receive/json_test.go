@@ -32,8 +32,8 @@ func TestPushDescriptorMatchesAPI(t *testing.T) {
 	f(pushDescriptor(), (&pushv1.PushRequest{}).ProtoReflect().Descriptor())
 }
 
-// A JSON push is decoded as the API's generated code decodes it, in every notation. A push without
-// a profile is invalid.
+// A JSON push is decoded as the API's generated code decodes it, in every notation. A sample without
+// a profile is invalid, and the others are forwarded.
 func TestJSONPushMatchesGeneratedCode(t *testing.T) {
 	f := func(status int, body string) {
 		t.Helper()
@@ -47,10 +47,12 @@ func TestJSONPushMatchesGeneratedCode(t *testing.T) {
 		if status == http.StatusOK && err != nil {
 			t.Fatalf("%s: the library rejects it: %v", body, err)
 		}
-		if status == http.StatusOK {
+		if err == nil {
 			for _, s := range m.Series {
 				for _, p := range s.Samples {
-					want = append(want, s.Labels[0].Name+"="+s.Labels[0].Value+" "+p.ID+" "+string(p.RawProfile))
+					if len(p.RawProfile) > 0 {
+						want = append(want, s.Labels[0].Name+"="+s.Labels[0].Value+" "+p.ID+" "+string(p.RawProfile))
+					}
 				}
 			}
 		}

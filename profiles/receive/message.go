@@ -31,27 +31,31 @@ type sample struct {
 // pushResponse is the message push.v1.PushResponse, which is empty.
 type pushResponse struct{}
 
-// toProfiles returns the profiles of r with the timestamp at. It fails if there are no samples or a
-// sample has no profile, because a server would reject such a request.
-func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, err error) {
+// toProfiles returns the valid profiles of r with the timestamp at, and the number of the others. The
+// error names one of those, or reports that r has no profile.
+func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, skipped int, invalid error) {
 	for i, s := range r.Series {
 		if err := s.checkLabels(); err != nil {
-			return nil, fmt.Errorf("series %d: %w", i, err)
+			skipped += len(s.Samples)
+			invalid = fmt.Errorf("series %d: %w", i, err)
+			continue
 		}
 
 		lset := withService(s.buildLabels())
 		for j, smp := range s.Samples {
 			if len(smp.RawProfile) == 0 {
-				return nil, fmt.Errorf("series %d, sample %d has no profile: put it into raw_profile", i, j)
+				skipped++
+				invalid = fmt.Errorf("series %d, sample %d has no profile: put it into raw_profile", i, j)
+				continue
 			}
 			list = append(list, profiles.Profile{Labels: lset, Raw: smp.RawProfile, ID: smp.ID, At: at})
 		}
 	}
 
-	if len(list) == 0 {
-		return nil, errors.New("the request has no profile: give at least one series with one sample")
+	if len(list) == 0 && invalid == nil {
+		invalid = errors.New("the request has no profile: give at least one series with one sample")
 	}
-	return list, nil
+	return list, skipped, invalid
 }
 
 // The limits of the labels of a series. Building them takes quadratic time.

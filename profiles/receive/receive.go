@@ -118,9 +118,9 @@ func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawReque
 		return nil, convertError(err)
 	}
 
-	list, err := decoded.toProfiles(time.Now())
-	if err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	list, skipped, invalid := decoded.toProfiles(time.Now())
+	if len(list) == 0 {
+		return nil, connect.NewError(connect.CodeInvalidArgument, invalid)
 	}
 
 	if err := reserveLabels(ctx, list); err != nil {
@@ -133,6 +133,11 @@ func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawReque
 			code = connect.CodeInvalidArgument
 		}
 		return nil, connect.NewError(code, err)
+	}
+
+	if invalid != nil {
+		r.flow.Ledger().AddFailed(accounting.Profiles, skipped, accounting.Failure{Error: invalid.Error(), Status: accounting.InvalidInput})
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%w; the valid profiles were accepted", invalid))
 	}
 	return connect.NewResponse(&pushResponse{}), nil
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 )
 
-// A PartialError reports the spans, log records or data points that Decode has left out.
+// A PartialError reports the spans, log records or data points that a decoder has left out.
 type PartialError struct {
 	Items int
 	Cause error // of the first one
 }
 
 func (e *PartialError) Error() string {
-	return fmt.Sprintf("a part of the request is not valid OTLP: %v", e.Cause)
+	return fmt.Sprintf("a part of the request is not valid: %v", e.Cause)
 }
 
 // CountAsFailed adds the items to a ledger.
 func (e *PartialError) CountAsFailed(ledger *accounting.Ledger, unit accounting.Unit) {
-	failure := accounting.Failure{Error: "the items are not valid OTLP", Content: e.Cause.Error(), Status: accounting.InvalidInput}
+	failure := accounting.Failure{Error: "the items cannot be decoded", Content: e.Cause.Error(), Status: accounting.InvalidInput}
 	ledger.AddFailed(unit, e.Items, failure)
 }
 
