@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -104,7 +105,7 @@ func TestArgumentsMatchTable(t *testing.T) {
 				kindOf := map[bool]string{true: "block", false: "attr"}[a.Block]
 				isListOfSuites := strings.HasSuffix(path, "tls_config . cipher_suites") || path == "argument scrape . cipher_suites"
 				isIsolation := path == "argument . enforce_namespace" || path == "argument . trusted_namespaces"
-				isScrapeClass := strings.Contains(path, " scrape_class")
+				isScrapeClass := slices.Contains(strings.Fields(path), "scrape_class")
 				if !divvyOnlyArguments[kind.Name+" "+path] && !isListOfSuites && !isIsolation && !isScrapeClass {
 					got[path] = row{Kind: kindOf, Required: a.Required}
 				}
