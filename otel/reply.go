@@ -22,6 +22,23 @@ type Reply struct {
 	Stored Extent
 }
 
+// NarrowLimit keeps a limit on some series or streams from pausing all requests, as a rate limit does.
+func (r Reply) NarrowLimit() Reply {
+	if !r.Throttled {
+		return r
+	}
+
+	switch deliver.FindLimitScope(r.Text) {
+	case deliver.StreamRateLimit:
+		r.Limited = 1 // a request is not divided into streams, so any number stands for it
+	case deliver.SeriesLimit:
+		r.Answer = deliver.Answer{Outcome: deliver.Rejected, Code: r.Code, Text: r.Text, Failure: r.Failure}
+		r.Stored = StoredValid
+		r.Rejected = 1 // a lower bound, since the response names one series
+	}
+	return r
+}
+
 // An Extent is how much of a rejected request a receiver has stored.
 type Extent uint8
 

@@ -30,16 +30,10 @@ var (
 // interpretRejection returns the reply to a request that was not accepted. ignored is the number of
 // rejected items that the response states, or 0.
 func interpretRejection(a deliver.Answer, request wire.Request, ignored int64) otel.Reply {
-	// Unlike a rate limit, a limit on series or streams does not end by waiting.
-	isAtLimit := a.Throttled && deliver.FindLimitScope(a.Text) == deliver.SeriesLimit
-	if isAtLimit {
-		a = deliver.Answer{Outcome: deliver.Rejected, Code: a.Code, Text: a.Text, Failure: a.Failure}
-	}
-
-	r := otel.Reply{Answer: a}
+	r := otel.Reply{Answer: a}.NarrowLimit()
 	switch {
-	case a.Outcome != deliver.Rejected:
-	case isAtLimit || hasStoredValidItems(a, request.Signal):
+	case r.Outcome != deliver.Rejected:
+	case r.Stored == otel.StoredValid || hasStoredValidItems(a, request.Signal):
 		r.Stored = otel.StoredValid
 		r.Rejected = int(min(max(ignored, 1), int64(request.Items))) // a lower bound
 		if request.Signal == wire.Metrics && containsAny(a.Text, "invalid temporality") {

@@ -18,13 +18,8 @@ const maxBarredAge = 10 * time.Minute
 // After an internal error each is sent alone, so that package writer can quarantine the cause.
 func (q *signalQueue) handleFailure(recs []queue.Record, r otel.Reply) deliver.Answer {
 	e, _ := decodeEntry(recs[0])
+	r = r.NarrowLimit()
 	a := r.Answer
-
-	// A limit on one stream must not pause all requests. They are not divided into streams, so any
-	// number stands for it.
-	if a.Throttled && deliver.FindLimitScope(a.Text) == deliver.StreamRateLimit {
-		a.Limited = 1
-	}
 
 	isJoined := len(recs) > 1
 	switch {
