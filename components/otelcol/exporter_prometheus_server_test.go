@@ -93,6 +93,44 @@ func TestPrometheusServerAppliesItsArguments(t *testing.T) {
 	f(plain+`translation_strategy = "UnderscoreEscapingWithoutSuffixes"`, `carts_sold{job="shop"} 7`)
 }
 
+func TestPrometheusServerKeepsCollidingAttributes(t *testing.T) {
+	f := func(arguments, name, want string) {
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			addrs := reserveAddrs(t, 2)
+			startNode(t, t.TempDir(), buildServerConfig(addrs[0], addrs[1], "x", arguments))
+
+			point := `"attributes": [` + attributeJSON("a_b", "1") + "," + attributeJSON(name, "own") + `], "asInt"`
+			postJSON(t, addrs[0], "metrics", strings.Replace(soldCarts, `"asInt"`, point, 1))
+			awaitPage(t, pageClient, fmt.Sprint("http://", addrs[1], "/metrics"), want)
+		})
+	}
+
+	const plain = "without_scope_info = true; "
+	f(plain, "job", `{a_b="1",exported_job="own",job="shop"} 7`)
+	f(plain, "a.b", `{a_b="1",exported_a_b="own",job="shop"} 7`)
+	f(plain, "__a", `{a_b="1",exported___a="own",job="shop"} 7`)
+	f("", "otel.scope.name", `exported_otel_scope_name="own",job="shop",otel_scope_name="lib"`)
+	f(plain+`const_labels = {env = "prod"}`, "env", `{a_b="1",env="prod",exported_env="own",job="shop"} 7`)
+	f(plain+`resource_constant_labels { excluded = ["host.*"] }`, "service.name", `exported_service_name="own",job="shop",service_name="shop"} 7`)
+}
+
+func TestPrometheusServerCountsWhatItCannotServe(t *testing.T) {
+	addrs := reserveAddrs(t, 2)
+	n := startNode(t, t.TempDir(), buildServerConfig(addrs[0], addrs[1], "x", ""))
+
+	postJSON(t, addrs[0], "metrics", `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [
+		{"name": "m", "gauge": {"dataPoints": [{"asInt": "1"}]}},
+		{"name": "m", "summary": {"dataPoints": [{"count": "1"}]}}]}]}]}`)
+	for range 3 {
+		awaitPage(t, pageClient, fmt.Sprint("http://", addrs[1], "/metrics"), "# TYPE m ")
+	}
+
+	if got := fmt.Sprintf("%+v", n.ListBalances(accounting.Query{})); !strings.Contains(got, "cannot serve a series") {
+		t.Errorf("the balances have no error: %s", got)
+	}
+}
+
 func TestPrometheusServerServesExponentialHistogramsWithoutASum(t *testing.T) {
 	addrs := reserveAddrs(t, 2)
 	startNode(t, t.TempDir(), buildServerConfig(addrs[0], addrs[1], "x", "without_scope_info = true"))

@@ -2,7 +2,6 @@ package otlp
 
 import (
 	"context"
-	"iter"
 
 	"github.com/prometheus/otlptranslator"
 	"github.com/prometheus/prometheus/storage/remote/otlptranslator/prometheusremotewrite"
@@ -26,31 +25,9 @@ func (s Settings) adaptPoints(metrics pmetric.Metrics) {
 		adapt := func(point pcommon.Map) { s.adaptAttributes(point, r.Resource().Attributes()) }
 		for _, scope := range r.ScopeMetrics().All() {
 			for _, m := range scope.Metrics().All() {
-				visitAttributes(m, adapt)
+				visitPoints(m, adapt)
 			}
 		}
-	}
-}
-
-// visitAttributes calls visit with the attributes of each point of m.
-func visitAttributes(m pmetric.Metric, visit func(pcommon.Map)) {
-	switch m.Type() {
-	case pmetric.MetricTypeGauge:
-		visitEach(m.Gauge().DataPoints().All(), visit)
-	case pmetric.MetricTypeSum:
-		visitEach(m.Sum().DataPoints().All(), visit)
-	case pmetric.MetricTypeHistogram:
-		visitEach(m.Histogram().DataPoints().All(), visit)
-	case pmetric.MetricTypeExponentialHistogram:
-		visitEach(m.ExponentialHistogram().DataPoints().All(), visit)
-	case pmetric.MetricTypeSummary:
-		visitEach(m.Summary().DataPoints().All(), visit)
-	}
-}
-
-func visitEach[P attributed](points iter.Seq2[int, P], visit func(pcommon.Map)) {
-	for _, p := range points {
-		visit(p.Attributes())
 	}
 }
 
@@ -60,7 +37,7 @@ func (s Settings) adaptAttributes(point, resource pcommon.Map) {
 	if s.ResourceLabels {
 		for name, value := range resource.All() {
 			if hasLabelName(name) {
-				value.CopyTo(point.PutEmpty(name))
+				putAttribute(point, name, value.AsString())
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func TestCollectorLabels(t *testing.T) {
 
 	collector := plain
 	collector.CollectorLabels = true
-	f(collector, attributes{"a": "r"}, attributes{"a": "p", "b._c": "1", "d__e": "2"}, `{__name__="m", a="r", b_c="1", d_e="2"}`)
+	f(collector, attributes{"a": "r"}, attributes{"a": "p", "b._c": "1", "d__e": "2"}, `{__name__="m", a="r", b_c="1", d_e="2", exported_a="p"}`)
 	f(collector, attributes{"a.b": "r"}, attributes{"a_b": "p"}, `{__name__="m", a_b="r;p"}`)
 	f(collector, attributes{"a.b": "r"}, attributes{"a_b": "r", "a__b": ""}, `{__name__="m", a_b="r"}`)
 	f(collector, attributes{serviceName: "s", "a__b": "r"}, nil,
@@ -68,11 +68,12 @@ func TestDeltasWithTheSameCollectorLabelsShareAKey(t *testing.T) {
 		return key
 	}
 
-	for _, want := range []bool{false, true} {
-		s := Settings{ResourceLabels: true, CollectorLabels: want}
-		if got := buildKey(s, "1") == buildKey(s, "2"); got != want {
-			t.Errorf("CollectorLabels is %v, but the keys are equal: %v", want, got)
-		}
+	s := Settings{ResourceLabels: true, CollectorLabels: true}
+	if buildKey(s, "r") != buildKey(s, "") {
+		t.Error("a point that repeats the attribute of its resource has a key of its own")
+	}
+	if buildKey(s, "1") == buildKey(s, "2") {
+		t.Error("points with different values of exported_a share a key")
 	}
 }
 

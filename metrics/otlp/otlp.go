@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/prometheus/otlptranslator"
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/storage/remote/otlptranslator/prometheusremotewrite"
 	"go.opentelemetry.io/collector/pdata/pmetric"
@@ -34,7 +35,7 @@ type Settings struct {
 	NativeHistograms bool // convert explicit-bucket histograms to native histograms
 
 	// CollectorLabels selects the labels of the Collector's exporter for remote write: an attribute
-	// of the resource replaces that of a point, and repeated underscores in names become one.
+	// of the resource has precedence over that of a point, and repeated underscores in names become one.
 	CollectorLabels bool
 
 	// KeepTenant lets an attribute become the label __tenant_id__. Otherwise that label gets the
@@ -118,4 +119,19 @@ func (s Settings) translatorSettings(o origin) prometheusremotewrite.Settings {
 		t.ConvertHistogramsToNHCB = s.NativeHistograms || o == originNative
 	}
 	return t
+}
+
+// labelNamer returns the translator's rule for the label names of metrics of an origin.
+func (s Settings) labelNamer(o origin) otlptranslator.LabelNamer {
+	t := s.translatorSettings(o)
+	return otlptranslator.LabelNamer{
+		//lint:ignore SA1019 The translator sets this field, and the names must match its labels.
+		UnderscoreLabelSanitization: t.LabelNameUnderscoreSanitization,
+		PreserveMultipleUnderscores: t.LabelNamePreserveMultipleUnderscores,
+	}
+}
+
+// hasScopeLabels reports whether the translator gives the series of a metric the labels of its scope.
+func (s Settings) hasScopeLabels(in scopedMetric) bool {
+	return in.scope.Scope().Name() != "" && s.translatorSettings(originOf(in.metric)).PromoteScopeMetadata
 }

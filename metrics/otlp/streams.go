@@ -22,11 +22,13 @@ var instanceAttributes = []string{model.InstanceLabel, podName, "k8s.pod.uid", "
 
 // SeparateStreams adds the attributes without which the streams of two processes, or of two scopes,
 // would alternate in one series. It leaves out deltas, which Sums adds up, and series from Prometheus.
+// In all metrics it renames the attributes that Convert would overwrite, so it must precede Sums.
 //
 // Invariant: the result depends only on the data of one resource. All nodes therefore write a stream
 // to the same series, whichever other streams they receive, and so does a node after its restart.
 func SeparateStreams(d pmetric.Metrics, s Settings) {
 	for _, r := range d.ResourceMetrics().All() {
+		s.exportReserved(r)
 		if !s.ResourceLabels {
 			labelProcess(r, findInstance(r.Resource().Attributes(), s.Host))
 		}
@@ -91,7 +93,7 @@ func labelProcess(r pmetric.ResourceMetrics, instance string) {
 			}
 			visitPoints(m, func(attributes pcommon.Map) {
 				if instance != "" {
-					putMissing(attributes, instance, model.InstanceLabel)
+					putAttribute(attributes, model.InstanceLabel, instance)
 				}
 				if needsPID {
 					putMissing(attributes, pid, processID)

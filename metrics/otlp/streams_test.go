@@ -65,7 +65,7 @@ func TestEachProcessHasItsOwnSeries(t *testing.T) {
 
 	own := newStream(resource)
 	firstSumPoints(own).At(0).Attributes().PutStr("instance", "own")
-	checkSeries(t, c, own, Settings{Suffixes: true}, " instance=own job=s")
+	checkSeries(t, c, own, Settings{Suffixes: true}, " exported_instance=own instance=h job=s")
 
 	delta := newStream(resource + " process.pid=7")
 	delta.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Sum().SetAggregationTemporality(pmetric.AggregationTemporalityDelta)

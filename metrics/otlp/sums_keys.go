@@ -32,45 +32,20 @@ type seriesKeys struct {
 }
 
 func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
-	t := settings.translatorSettings(originOf(in.metric))
-	k := &seriesKeys{scopedMetric: in, defaults: map[string]string{}, overrides: map[string]string{}}
-	k.settings = settings
-	k.namer = otlptranslator.LabelNamer{
-		//lint:ignore SA1019 The translator sets this field, and the keys must match its labels.
-		UnderscoreLabelSanitization: t.LabelNameUnderscoreSanitization,
-		PreserveMultipleUnderscores: t.LabelNamePreserveMultipleUnderscores,
-	}
+	o := originOf(in.metric)
+	k := &seriesKeys{scopedMetric: in, settings: settings, namer: settings.labelNamer(o), defaults: map[string]string{}}
 
 	resource := in.resource.Resource().Attributes()
 	if settings.ResourceLabels {
-		k.setLabels(k.defaults, "", resource)
+		setLabels(k.defaults, k.namer, "", resource)
 	}
-	if name, ok := resource.Get(serviceName); ok {
-		k.overrides[model.JobLabel] = name.AsString()
-		if namespace, ok := resource.Get("service.namespace"); ok {
-			k.overrides[model.JobLabel] = namespace.AsString() + "/" + name.AsString()
-		}
-	}
-	if id, ok := resource.Get(instanceID); ok {
-		k.overrides[model.InstanceLabel] = id.AsString()
-	}
+	k.overrides = listReservedLabels(in, k.namer, settings.hasScopeLabels(in))
 
-	scope := in.scope.Scope()
-	hasScope := t.PromoteScopeMetadata && scope.Name() != ""
-	if hasScope {
-		k.setLabels(k.overrides, scopePrefix, scope.Attributes())
-	}
-	maps.DeleteFunc(k.overrides, isEmptyLabel)
-	if hasScope {
-		k.overrides[scopePrefix+"name"] = scope.Name()
-		k.overrides[scopePrefix+"version"] = scope.Version()
-		k.overrides[scopePrefix+"schema_url"] = in.scope.SchemaUrl()
-	}
-
-	namer := otlptranslator.MetricNamer{WithMetricSuffixes: t.AddMetricSuffixes}
+	namer := otlptranslator.MetricNamer{WithMetricSuffixes: settings.translatorSettings(o).AddMetricSuffixes}
 	translated := prometheusremotewrite.TranslatorMetricFromOtelMetric(in.metric)
 	k.overrides[model.MetricNameLabel], k.err = namer.Build(translated)
 
+	scope := in.scope.Scope()
 	text := appendMap(appendMap(nil, resource), scope.Attributes())
 	text = appendStrings(text, scope.Name(), scope.Version(), in.scope.SchemaUrl())
 	text = appendStrings(text, in.metric.Name(), in.metric.Unit(), in.metric.Type().String())
@@ -82,9 +57,9 @@ func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
 func isEmptyLabel(_, value string) bool { return value == "" }
 
 // setLabels sets a label for each attribute with a valid name.
-func (k *seriesKeys) setLabels(labels map[string]string, prefix string, attributes pcommon.Map) {
+func setLabels(labels map[string]string, namer otlptranslator.LabelNamer, prefix string, attributes pcommon.Map) {
 	for name, v := range attributes.All() {
-		if name, err := k.namer.Build(prefix + name); err == nil {
+		if name, err := namer.Build(prefix + name); err == nil {
 			labels[name] = v.AsString()
 		}
 	}

@@ -16,7 +16,11 @@ import (
 	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/extension/extensionmiddleware"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
+	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/otel/memorylimit"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
@@ -29,8 +33,14 @@ func PrometheusServer() exporter.Factory {
 
 	create := func(ctx context.Context, set exporter.Settings, c component.Config) (exporter.Metrics, error) {
 		cfg := *c.(*prometheusexporter.Config)
-		e := &prometheusServer{config: cfg.ServerConfig}
+		e := &prometheusServer{config: cfg.ServerConfig, page: describePage(&cfg)}
 		e.servers.Telemetry = set.TelemetrySettings
+
+		set.Logger = zap.New(zapcore.NewTee(set.Logger.Core(), e.errors.newCore()))
+
+		// Upstream would overwrite the attributes of points, so e.page promotes those of resources.
+		cfg.ResourceConstantLabels.Included = nil
+		cfg.ResourceConstantLabels.Excluded = nil
 
 		cfg.ServerConfig = newUnusedServerConfig()
 		var err error
@@ -49,11 +59,15 @@ func PrometheusServer() exporter.Factory {
 type prometheusServer struct {
 	exporter.Metrics
 	config  confighttp.ServerConfig
+	page    otlp.Page
+	errors  errorCounter
 	servers servers.Servers
 }
 
 // Start starts the upstream exporter, and returns once its page is served.
 func (e *prometheusServer) Start(ctx context.Context, host component.Host) error {
+	e.errors.ledger = accounting.FromContext(ctx)
+
 	capture := &handlerCapture{}
 	if err := e.Metrics.Start(ctx, capture); err != nil {
 		return fmt.Errorf("start exporter: %w", err)
@@ -63,9 +77,12 @@ func (e *prometheusServer) Start(ctx context.Context, host component.Host) error
 	return e.servers.ServeHTTP(&e.config, capture.handler)
 }
 
-// ConsumeMetrics gives exponential histograms without a sum the sum 0. Upstream would not serve them.
+// ConsumeMetrics renames colliding attributes, and gives exponential histograms without a sum the
+// sum 0. Upstream would not serve these series.
 func (e *prometheusServer) ConsumeMetrics(ctx context.Context, d pmetric.Metrics) error {
 	for _, r := range d.ResourceMetrics().All() {
+		e.page.AdaptAttributes(r)
+
 		for _, s := range r.ScopeMetrics().All() {
 			for _, m := range s.Metrics().All() {
 				if m.Type() == pmetric.MetricTypeExponentialHistogram {
