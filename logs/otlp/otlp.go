@@ -16,6 +16,7 @@ package otlp
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -95,9 +96,10 @@ func (s Settings) convertRecord(r record, table *logsource.StreamTable, now int6
 		return logs.Entry{}, fmt.Errorf("%s is %q; use json, logfmt or raw", formatHint, r.format())
 	}
 
-	text := write(r, func(name string) bool {
-		_, label := found[name]
-		return label || slices.Contains(hints, name)
+	text := write(r, func(name string, value pcommon.Value) bool {
+		label, hasLabel := found[name]
+		isLabel := hasLabel && label == value.AsString()
+		return isLabel || slices.Contains(hints, name)
 	})
 
 	for _, t := range []pcommon.Timestamp{r.ObservedTimestamp(), r.Timestamp()} {
@@ -117,16 +119,16 @@ func (s Settings) convertRecord(r record, table *logsource.StreamTable, now int6
 }
 
 // normalizeLabels returns labels with names that Loki accepts. It skips names that cannot be
-// converted.
+// converted. Of a_b and a.b, the second becomes exported_a_b.
 func (s Settings) normalizeLabels(found map[string]string) telemetry.Labels {
 	//lint:ignore SA1019 The Collector's Loki exporter used this rule until it was removed.
 	namer := otlptranslator.LabelNamer{UnderscoreLabelSanitization: s.LegacyNames}
 	namer.PreserveMultipleUnderscores = s.LegacyNames
 
 	b := labels.NewBuilder(labels.EmptyLabels())
-	for name, value := range found {
-		if name, err := namer.Build(name); err == nil {
-			b.Set(name, telemetry.Text(value))
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(found))) {
+		if label, err := namer.Build(name); err == nil && found[name] != "" {
+			telemetry.AddLabel(b, label, telemetry.Text(found[name]))
 		}
 	}
 	return b.Labels()

@@ -1,6 +1,9 @@
 package otlp
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"unicode/utf8"
 
@@ -164,4 +167,29 @@ func TestSenderChoosesNeitherTenantNorNamespace(t *testing.T) {
 	f(enforced, attribute("k8s.namespace.name", "shop"), "namespace", `{exported_namespace="bank", exporter="OTLP", namespace="shop"}`)
 	f(enforced, attribute("k8s.namespace.name", "bank"), "namespace", `{exporter="OTLP", namespace="bank"}`)
 	f(enforced, "", "namespace", `{exported_namespace="bank", exporter="OTLP"}`)
+}
+
+func TestCollidingNamesLoseNoField(t *testing.T) {
+	encode := func(pairs ...string) string {
+		var list []string
+		for pair := range slices.Chunk(pairs, 2) {
+			list = append(list, fmt.Sprintf(`{"key": %q, "value": {"stringValue": %q}}`, pair[0], pair[1]))
+		}
+		return strings.Join(list, ",")
+	}
+	f := func(resource, record, want string) {
+		t.Helper()
+		list, err := Lines(newSingleRecord(t, resource, record), &logsource.StreamTable{}, 7)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := list[0].Stream.Labels.String() + string(list[0].Line); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s", got, want)
+		}
+	}
+	f(shop, `"attributes": [`+encode("job", "mail")+`]`, `job="shop"}{"attributes":{"job":"mail"}`)
+	f(shop, `"attributes": [`+encode("a.b", "1", "a_b", "2", recordHint, "a.b, a_b")+`]`, `{a_b="2", exported_a_b="1"`)
+	f(encode("a", "r"), `"attributes": [`+encode("a", "own", recordHint, "a")+`]`, `{a="own", exporter="OTLP"}{"resources":{"a":"r"}`)
+	f(asFmt, `"severityText": "error", "body": {"stringValue": "severity=3"}`, "exported_severity=3 severity=error")
+	f(asFmt, `"severityText": "error", "body": {"stringValue": "severity=error"}`, "}severity=error resource_")
 }

@@ -2,6 +2,7 @@ package otlp
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/memory"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // SplitLines divides list into parts whose records repeat about memory.PartBytes of labels.
@@ -53,7 +55,14 @@ func Records(list []logs.Entry, now int64) plog.Logs {
 			}
 		})
 
-		e.Meta.Range(func(l labels.Label) { r.Attributes().PutStr(l.Name, l.Value) })
+		e.Meta.Range(func(l labels.Label) {
+			if slices.Contains(names, l.Name) && e.Stream.Labels.Get(l.Name) != l.Value {
+				l.Name = telemetry.FindExportedName(l.Name, func(name string) bool {
+					return e.Stream.Labels.Has(name) || e.Meta.Has(name)
+				})
+			}
+			r.Attributes().PutStr(l.Name, l.Value)
+		})
 		if len(names) > 0 {
 			r.Attributes().PutStr(recordHint, strings.Join(names, ","))
 		}

@@ -26,3 +26,11 @@ func TestLinesWithLongLabelsAreSplit(t *testing.T) {
 	f(100, 20)
 	f(1<<20, 8, 8, 4)
 }
+
+func TestMetadataDoesNotOverwriteALabel(t *testing.T) {
+	e := logs.Entry{Stream: &logs.Stream{Labels: labels.FromStrings("a", "label")}, Meta: labels.FromStrings("a", "meta")}
+	got := Records([]logs.Entry{e}, 1).ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().At(0).Attributes().AsRaw()
+	if got["a"] != "label" || got["exported_a"] != "meta" {
+		t.Errorf("got %v; want both values", got)
+	}
+}

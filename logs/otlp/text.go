@@ -4,18 +4,25 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/go-logfmt/logfmt"
 	"go.opentelemetry.io/collector/pdata/pcommon"
+
+	"github.com/divvy-collector/divvy/telemetry"
 )
+
+// An omitFunc reports whether an attribute is left out of the text.
+type omitFunc func(name string, value pcommon.Value) bool
 
 // formats maps the values of loki.format to encoders. Each skips the attributes for which omit is
 // true.
-var formats = map[string]func(r record, omit func(string) bool) []byte{
+var formats = map[string]func(r record, omit omitFunc) []byte{
 	"json":   encodeJSON,
 	"logfmt": encodeLogfmt,
-	"raw":    func(r record, _ func(string) bool) []byte { return []byte(r.Body().AsString()) },
+	"raw":    func(r record, _ omitFunc) []byte { return []byte(r.Body().AsString()) },
 }
 
 // A jsonRecord is a line in the json format.
@@ -36,7 +43,7 @@ type jsonScope struct {
 	Attributes map[string]any `json:"attributes,omitempty"`
 }
 
-func encodeJSON(r record, omit func(string) bool) []byte {
+func encodeJSON(r record, omit omitFunc) []byte {
 	o := jsonRecord{
 		TraceID:    traceID(r),
 		SpanID:     spanID(r),
@@ -76,10 +83,10 @@ func spanID(r record) string {
 }
 
 // filterAttributes returns the attributes that stay in the text.
-func filterAttributes(m pcommon.Map, omit func(string) bool) map[string]any {
+func filterAttributes(m pcommon.Map, omit omitFunc) map[string]any {
 	out := map[string]any{}
 	for name, value := range m.All() {
-		if !omit(name) {
+		if !omit(name, value) {
 			out[name] = value.AsRaw()
 		}
 	}
@@ -91,7 +98,7 @@ type logfmtPair struct {
 	value any
 }
 
-func encodeLogfmt(r record, omit func(string) bool) []byte {
+func encodeLogfmt(r record, omit omitFunc) []byte {
 	list := convertBody(r.Body())
 	for _, p := range []logfmtPair{{"traceID", traceID(r)}, {"spanID", spanID(r)}, {"severity", r.SeverityText()}} {
 		if p.value != "" {
@@ -103,12 +110,12 @@ func encodeLogfmt(r record, omit func(string) bool) []byte {
 	}
 
 	for name, value := range r.Attributes().All() {
-		if !omit(name) {
+		if !omit(name, value) {
 			list = appendFlattened(list, "attribute_"+name, value)
 		}
 	}
 	for name, value := range r.resource.All() {
-		if !omit(name) {
+		if !omit(name, value) {
 			list = appendFlattened(list, "resource_"+name, value)
 		}
 	}
@@ -131,13 +138,21 @@ func encodeLogfmt(r record, omit func(string) bool) []byte {
 	return out.Bytes()
 }
 
-// setPair replaces the value of an existing key, or appends the pair.
+// setPair appends p, unless list has it. A field of the body with another value gets the prefix exported_.
 func setPair(list []logfmtPair, p logfmtPair) []logfmtPair {
+	hasKey := func(key string) bool {
+		return slices.ContainsFunc(list, func(other logfmtPair) bool { return other.key == key })
+	}
+
 	for i := range list {
-		if list[i].key == p.key {
-			list[i].value = p.value
+		if list[i].key != p.key {
+			continue
+		}
+		if fmt.Sprint(list[i].value) == fmt.Sprint(p.value) {
 			return list
 		}
+		list[i].key = telemetry.FindExportedName(p.key, hasKey)
+		break
 	}
 	return append(list, p)
 }

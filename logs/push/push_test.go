@@ -588,7 +588,7 @@ func TestLabelNamesAreSanitized(t *testing.T) {
 	f("1a", "_1a")
 	f("über", "_ber")
 	out, renamed := buildLabels(labels.FromStrings("a.b", "renamed", "a_b", "right"), map[string]string{"a-b": "outside"})
-	if out.String() != `{a_b="right"}` || !slices.Equal(renamed, []string{"a.b", "a-b"}) {
+	if out.String() != `{a_b="right", exported_a_b="renamed"}` || !slices.Equal(renamed, []string{"a.b", "a-b"}) {
 		t.Errorf("got %s, renamed %q", out, renamed)
 	}
 }

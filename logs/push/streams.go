@@ -147,7 +147,8 @@ func tenantOf(lset telemetry.Labels, external map[string]string) string {
 }
 
 // buildLabels returns the labels to send for lset, and the names that had to be sanitised. Labels
-// of the line take precedence over external ones, and valid names over sanitised ones.
+// of the line take precedence over external ones, and valid names over sanitised ones. A label of
+// the line whose sanitised name is taken gets the prefix exported_, so that streams stay distinct.
 func buildLabels(lset telemetry.Labels, external map[string]string) (out telemetry.Labels, renamed []string) {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	add := func(name, value string) {
@@ -167,20 +168,19 @@ func buildLabels(lset telemetry.Labels, external map[string]string) (out telemet
 			renamed = append(renamed, l.Name)
 		}
 	}
-	addInvalid := func() {
-		for _, l := range invalid {
-			add(sanitizeName(l.Name), l.Value)
-		}
-		invalid = nil
-	}
 
 	lset.Range(visit)
-	addInvalid()
+	for _, l := range invalid {
+		telemetry.AddLabel(b, sanitizeName(l.Name), strings.ToValidUTF8(l.Value, "\uFFFD"))
+	}
 
+	invalid = nil
 	for _, name := range slices.Sorted(maps.Keys(external)) {
 		visit(labels.Label{Name: name, Value: external[name]})
 	}
-	addInvalid()
+	for _, l := range invalid {
+		add(sanitizeName(l.Name), l.Value)
+	}
 	return b.Labels(), renamed
 }
 

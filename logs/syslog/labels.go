@@ -165,7 +165,7 @@ func sanitizeLabelNames(lset telemetry.Labels) telemetry.Labels {
 	lset.Range(func(l labels.Label) {
 		if !model.LegacyValidation.IsValidLabelName(l.Name) {
 			b.Del(l.Name)
-			b.Set(sanitizeLabelName(l.Name), l.Value)
+			telemetry.AddLabel(b, sanitizeLabelName(l.Name), l.Value)
 		}
 	})
 	return b.Labels()
