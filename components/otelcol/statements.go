@@ -25,7 +25,8 @@ func rewriteOTTL(m values) {
 			if slices.Contains(ottlKeys, key) {
 				rewritten := slices.Clone(value) // value belongs to the arguments
 				for i, text := range value {
-					rewritten[i] = statements.GuardSet(statements.ReplaceBase64Decode(text), context)
+					text = statements.CorrectTime(statements.ReplaceBase64Decode(text))
+					rewritten[i] = statements.GuardSet(text, context)
 				}
 				m[key] = rewritten
 			}

@@ -34,6 +34,10 @@ func TestStatementsKeepTheirMeaning(t *testing.T) {
 	const hourAfterEpoch = `{"key":"t","value":{"intValue":"3600"}}`
 	f("span", `set(attributes["t"], UnixSeconds(Time("1970-01-01 04:00 GMT+3", "%Y-%m-%d %H:%M %Z")))`, hourAfterEpoch)
 	f("span", `set(attributes["t"], UnixSeconds(Time("1970-01-01 04:00 +0300 GMT+3", "%Y-%m-%d %H:%M %z %Z")))`, hourAfterEpoch)
+	f("resource", `set(attributes["t"], UnixSeconds(Time(format = "%Y-%m-%d %H:%M %Z", time = "1969-12-31 20:00 GMT-5")))`, hourAfterEpoch)
+	f("scope", `set(attributes["t"], UnixSeconds(Time("1970-01-01 04:00 GMT+3", "%Y-%m-%d %H:%M %Z")))`, hourAfterEpoch)
+	f("", `set(resource.attributes["t"], UnixSeconds(Time("1970-01-01 02:00 CET", "%Y-%m-%d %H:%M %Z")))`, hourAfterEpoch)
+	f("span", `set(attributes["t"], UnixSeconds(Time("1969-12-31 17:00 PST", "%Y-%m-%d %H:%M %Z", "America/Los_Angeles")))`, hourAfterEpoch)
 }
 
 func TestConditionsKeepTheirMeaning(t *testing.T) {
@@ -50,6 +54,8 @@ func TestConditionsKeepTheirMeaning(t *testing.T) {
 	f("processor.filter", `error_mode = "propagate"; traces { span = ["Int(name) == nil and name == Base64Decode(\"cGF5\")"] }`,
 		`"spans":[{"traceId":"01020304050607080102030405060708","name":"check out"`)
 	f("connector.count", `spans { name = "paid"; conditions = `+isPay+` }`, `"name":"paid"`)
+	f("connector.count", fmt.Sprintf(`spans { name = "timely"; conditions = [%q] }`,
+		`Time("1970-01-01 04:00 GMT+3", "%Y-%m-%d %H:%M %Z") == Unix(3600)`), `"name":"timely"`)
 	f("processor.tail_sampling", `decision_wait = "10ms"; policy { name = "a"; type = "ottl_condition"; ottl_condition { span = `+isPay+` } }`,
 		`"name":"check out"`)
 }

@@ -6,26 +6,22 @@
 //	Base64Decode   exists
 //	Time           applies the offset of a zone such as GMT+3; the library would read it as UTC
 //
-// The processors transform and filter accept other functions for most contexts. For the rest, the
-// text is rewritten.
+// The processors transform and filter accept other functions for most contexts. For the rest, and
+// for Base64Decode and Time, the text is rewritten.
 //
-// Limitation: Int and Time are the library's in the context scope, in the context resource of the processor
+// Limitation: Int is the library's in the context scope, in the context resource of the processor
 // transform, and in other components.
 package statements
 
 import (
 	"context"
 	"errors"
-	"reflect"
 	"strconv"
-	"time"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/ottl"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
 	"go.opentelemetry.io/collector/component"
-
-	"github.com/divvy-collector/divvy/logs/timestamps"
 )
 
 // NewTransformFactory returns the factory of the processor transform.
@@ -52,7 +48,7 @@ func NewFilterFactory() component.Factory {
 	)
 }
 
-// replaceFunctions replaces set, Int and Time in list, and returns it.
+// replaceFunctions replaces set and Int in list, and returns it.
 func replaceFunctions[K any](list []ottl.Factory[K]) []ottl.Factory[K] {
 	for i, f := range list {
 		switch f.Name() {
@@ -60,31 +56,9 @@ func replaceFunctions[K any](list []ottl.Factory[K]) []ottl.Factory[K] {
 			list[i] = ottl.NewFactory("set", &setArguments[K]{}, newSet[K])
 		case "Int":
 			list[i] = ottl.NewFactory("Int", &intArguments[K]{}, newInt[K])
-		case "Time":
-			list[i] = correctTime(f)
 		}
 	}
 	return list
-}
-
-// correctTime wraps the library's function Time, whose type of arguments is not exported.
-func correctTime[K any](library ottl.Factory[K]) ottl.Factory[K] {
-	create := func(fc ottl.FunctionContext, arguments ottl.Arguments) (ottl.ExprFunc[K], error) {
-		parse, err := library.CreateFunction(fc, arguments)
-		layout := reflect.ValueOf(arguments).Elem().FieldByName("Format").String()
-		if err != nil || !timestamps.HasOnlyZoneName(layout) {
-			return parse, err
-		}
-
-		return func(ctx context.Context, item K) (any, error) {
-			value, err := parse(ctx, item)
-			if t, ok := value.(time.Time); ok {
-				return timestamps.ApplyGMTOffset(t), err
-			}
-			return value, err
-		}, nil
-	}
-	return ottl.NewFactory(library.Name(), library.CreateDefaultArguments(), create)
 }
 
 type setArguments[K any] struct {

@@ -2,7 +2,10 @@ package statements
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/divvy-collector/divvy/logs/timestamps"
 )
 
 const stringLiteral = `"(?:\\.|[^"\\])*"`
@@ -11,7 +14,8 @@ var (
 	base64Pattern    = regexp.MustCompile(stringLiteral + `|\bBase64Decode\s*\(\s*(?:target\s*=)?`)
 	delimiterPattern = regexp.MustCompile(stringLiteral + `|[()\[\]{},]`)
 	setPattern       = regexp.MustCompile(`^\s*set\s*\(`)
-	namePattern      = regexp.MustCompile(`^\s*(target|value)\s*=`)
+	namePattern      = regexp.MustCompile(`^\s*(\w+)\s*=`)
+	timePattern      = regexp.MustCompile(stringLiteral + `|\bTime\s*\(`)
 	literalPattern   = regexp.MustCompile(`^(?:["\[{]|(?:true|false|[\d.]+)$)`)
 	sharedPattern    = regexp.MustCompile(`^(?:resource|scope|instrumentation_scope)\.`)
 )
@@ -24,6 +28,29 @@ func ReplaceBase64Decode(text string) string {
 		}
 		return `Decode(encoding = "base64", target = `
 	})
+}
+
+// CorrectTime subtracts the offset of a zone such as GMT+3 from the calls of Time whose format has
+// only the name of a zone. The library rejects other names that it does not know.
+func CorrectTime(text string) string {
+	// From the end, so that the positions of earlier calls stay valid.
+	for _, at := range slices.Backward(timePattern.FindAllStringIndex(text, -1)) {
+		if text[at[0]] == '"' {
+			continue
+		}
+
+		arguments, length := splitArguments(text[at[1]:])
+		byName := nameArguments(arguments, "time", "format")
+		if !timestamps.HasOnlyZoneName(byName["format"]) {
+			continue
+		}
+
+		// The appended zone matches if the time has none of this form.
+		hours := `ExtractPatterns(Concat([` + byName["time"] + `, "GMT+0"], " "), "GMT(?P<hours>[+-][0-9]+)")["hours"]`
+		end := at[1] + length
+		text = text[:at[0]] + "(" + text[at[0]:end] + ` - Duration(Concat([` + hours + `, "h"], "")))` + text[end:]
+	}
+	return text
 }
 
 // GuardSet adds the condition that the value is not nil to a call of set that may run in the context
@@ -63,16 +90,21 @@ func parseSet(statement string) (target, value string, end int) {
 		return "", "", 0
 	}
 
-	byName := map[string]string{}
-	for i, name := range []string{"target", "value"} {
-		text := arguments[i]
-		if m := namePattern.FindStringSubmatch(text); m != nil {
-			name = m[1]
-			text = text[len(m[0]):]
-		}
-		byName[name] = strings.TrimSpace(text)
-	}
+	byName := nameArguments(arguments, "target", "value")
 	return byName["target"], byName["value"], start + length
+}
+
+// nameArguments returns the arguments of a call by their names. parameters names the positional ones.
+func nameArguments(arguments []string, parameters ...string) map[string]string {
+	byName := map[string]string{}
+	for i, text := range arguments {
+		if m := namePattern.FindStringSubmatch(text); m != nil {
+			byName[m[1]] = strings.TrimSpace(text[len(m[0]):])
+		} else if i < len(parameters) {
+			byName[parameters[i]] = strings.TrimSpace(text)
+		}
+	}
+	return byName
 }
 
 // splitArguments returns the arguments that text begins with, and their length with the closing
