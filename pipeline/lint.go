@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,10 +20,23 @@ func (s *stage) lint(n *node, args any) {
 	if n.Kind.Lint != nil {
 		found = append(found, n.Kind.Lint(args)...)
 	}
+	if n.Kind.LintUsage != nil {
+		found = append(found, n.Kind.LintUsage(args, n.ID(), s.isMentioned)...)
+	}
 
 	for _, m := range found {
 		s.warn(n, m)
 	}
+}
+
+// isMentioned reports whether a file of the configuration, or of a module so far, contains text.
+func (s *stage) isMentioned(text string) bool {
+	for _, source := range s.allSources {
+		if bytes.Contains(source, []byte(text)) {
+			return true
+		}
+	}
+	return false
 }
 
 // warn adds a warning to the result of a dry run, or else logs it.

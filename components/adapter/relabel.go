@@ -29,6 +29,9 @@ func (a *RelabelArguments[R]) Validate() error {
 	return nil
 }
 
+// ListRules returns the only list of rules, for LintRemovedLabels.
+func (a RelabelArguments[R]) ListRules() [][]*args.Rule { return [][]*args.Rule{a.Rules} }
+
 // RelabelExports are the exports of loki.relabel and pyroscope.relabel.
 type RelabelExports[R any] struct {
 	Receiver R            `alloy:"receiver,attr"`

@@ -12,8 +12,10 @@ import (
 
 // Relabel returns the component type loki.relabel.
 func Relabel() component.Kind {
-	return component.Of[relabelArguments, relabelExports]("loki.relabel", newRelabel).
+	kind := component.Of[relabelArguments, relabelExports]("loki.relabel", newRelabel).
 		As(accounting.RoleProcessor, component.RunsOffline, component.HasRules).Shows(live.Logs)
+	kind.LintUsage = adapter.LintRemovedLabels("lines", relabelArguments.ListRules, "loki.enrich", "preserve_discovered_labels")
+	return kind
 }
 
 type (

@@ -78,18 +78,13 @@ func newSourceJournal(env component.Env, a journalArguments) (component.Instance
 }
 
 func (j *sourceJournal) buildConfig(a journalArguments) journal.Config {
-	rules := args.Rules(a.RelabelRules)
-	for _, r := range rules {
-		r.NameValidationScheme = model.LegacyValidation // as in Loki
-	}
-
 	cfg := journal.Config{
 		Path:     a.Path,
 		Matches:  a.Matches,
 		MaxAge:   a.MaxAge,
 		JSON:     a.FormatAsJSON,
 		Labels:   a.buildLabels(telemetry.ToAlloyID(j.env.ID)),
-		Rules:    rules,
+		Rules:    args.Rules(a.RelabelRules),
 		Next:     Sinks(a.ForwardTo),
 		ID:       j.env.ID,
 		Dir:      j.env.Dir,

@@ -7,10 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/common/model"
-	prometheus "github.com/prometheus/prometheus/model/relabel"
-
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/components/adapter"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -20,8 +18,12 @@ import (
 
 // Relabel returns the component type prometheus.relabel.
 func Relabel() component.Kind {
-	return component.Of[relabelArguments, relabelExports]("prometheus.relabel", newPrometheusRelabel).
+	kind := component.Of[relabelArguments, relabelExports]("prometheus.relabel", newPrometheusRelabel).
 		As(accounting.RoleProcessor, component.RunsOffline, component.HasRules).Shows(live.Metrics)
+
+	listRules := func(a relabelArguments) [][]*args.Rule { return [][]*args.Rule{a.Rules} }
+	kind.LintUsage = adapter.LintRemovedLabels("series", listRules, "labels_to_copy")
+	return kind
 }
 
 // relabelArguments are the arguments of prometheus.relabel.
@@ -51,16 +53,6 @@ func (a *relabelArguments) Validate() error {
 	return nil
 }
 
-// seriesRules converts rules for use on series. As in Alloy, a replacement is skipped if its target
-// is not a legacy label name, such as "a.b". Rules for targets allow UTF-8 names.
-func seriesRules(list []*args.Rule) []*prometheus.Config {
-	rules := args.Rules(list)
-	for _, r := range rules {
-		r.NameValidationScheme = model.LegacyValidation
-	}
-	return rules
-}
-
 // relabelExports are the exports of prometheus.relabel.
 type relabelExports struct {
 	Receiver args.Receiver `alloy:"receiver,attr"`
@@ -81,7 +73,7 @@ func newPrometheusRelabel(env component.Env, a relabelArguments) (component.Inst
 	sinks := args.Sinks(a.ForwardTo)
 	c := &prometheusRelabel{env: env, forwardTo: sinks, next: telemetry.Fanout(sinks)}
 	c.rules = relabel.New(relabel.Config{
-		Rules:    seriesRules(a.Rules),
+		Rules:    args.Rules(a.Rules),
 		Next:     c.next,
 		Registry: env.Registry,
 		Live:     env.Live,
@@ -108,7 +100,7 @@ func (r *prometheusRelabel) Update(a relabelArguments) error {
 	next := r.next
 	r.mu.Unlock()
 
-	r.rules.Update(relabel.Config{Rules: seriesRules(a.Rules), Next: next})
+	r.rules.Update(relabel.Config{Rules: args.Rules(a.Rules), Next: next})
 	r.export(a)
 	return nil
 }

@@ -6,12 +6,11 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/componenttest"
 )
 
-// A rule for series that would make a label whose name is not a legacy one is
-// skipped, and the others are applied.
-func TestSeriesRulesSkipNamesThatAreNotLegacy(t *testing.T) {
+func TestSeriesRulesWriteUTF8Names(t *testing.T) {
 	f := func(value, want string) {
 		t.Helper()
 		var a relabelArguments
@@ -30,12 +29,12 @@ func TestSeriesRulesSkipNamesThatAreNotLegacy(t *testing.T) {
 			t.Fatal(err)
 		}
 		b := labels.NewBuilder(labels.FromStrings("name", value))
-		relabel.ProcessBuilder(b, seriesRules(a.Rules)...)
+		relabel.ProcessBuilder(b, args.Rules(a.Rules)...)
 		if got := b.Labels(); got.String() != want {
 			t.Errorf("%q gives %s; want %s", value, got, want)
 		}
 	}
 	f("plain", `{after="y", name="plain", plain="x"}`)
-	f("a.b", `{after="y", name="a.b"}`)
-	f("zürich", `{after="y", name="zürich"}`)
+	f("a.b", `{"a.b"="x", after="y", name="a.b"}`)
+	f("zürich", `{after="y", name="zürich", "zürich"="x"}`)
 }

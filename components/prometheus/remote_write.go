@@ -26,8 +26,10 @@ import (
 
 // RemoteWrite returns the component type prometheus.remote_write.
 func RemoteWrite() component.Kind {
-	return component.Of[remoteWriteArguments, remoteWriteExports]("prometheus.remote_write", newRemoteWrite).
+	kind := component.Of[remoteWriteArguments, remoteWriteExports]("prometheus.remote_write", newRemoteWrite).
 		As(accounting.RoleWriter, component.StoresQueue).Shows(live.Metrics)
+	kind.LintUsage = adapter.LintRemovedLabels("series", remoteWriteArguments.listRules, "labels_to_copy")
+	return kind
 }
 
 // remoteWriteArguments are the arguments of prometheus.remote_write.
@@ -35,6 +37,14 @@ type remoteWriteArguments struct {
 	ExternalLabels map[string]string      `alloy:"external_labels,attr,optional"`
 	Endpoints      []*remoteWriteEndpoint `alloy:"endpoint,block,optional"`
 	WAL            remoteWriteWAL         `alloy:"wal,block,optional"`
+}
+
+// listRules returns the rules of each endpoint.
+func (a remoteWriteArguments) listRules() (lists [][]*args.Rule) {
+	for _, e := range a.Endpoints {
+		lists = append(lists, e.Rules)
+	}
+	return lists
 }
 
 // remoteWriteEndpoint is the block endpoint: one receiver.
@@ -331,7 +341,7 @@ func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remotewrite.Endpoint
 			BatchDeadline: max(q.BatchDeadline, time.Millisecond), // 0 would select the default
 		},
 		Metadata: remotewrite.Metadata{Send: m.Send, Interval: m.Interval, MaxEntries: m.MaxSamples},
-		Rules:    seriesRules(e.Rules),
+		Rules:    args.Rules(e.Rules),
 		HTTP:     e.HTTP.Prometheus(),
 		SigV4:    e.SigV4.toPrometheus(),
 		AzureAD:  e.AzureAD.toPrometheus(),

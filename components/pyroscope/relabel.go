@@ -12,8 +12,10 @@ import (
 
 // Relabel returns the component type pyroscope.relabel.
 func Relabel() component.Kind {
-	return component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).
+	kind := component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).
 		As(accounting.RoleProcessor, component.RunsOffline, component.HasRules).Shows(live.Profiles)
+	kind.LintUsage = adapter.LintRemovedLabels("profiles", relabelArguments.ListRules, "pyroscope.scrape")
+	return kind
 }
 
 type (

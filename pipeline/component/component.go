@@ -296,6 +296,10 @@ type Kind struct {
 	// Lint finds valid arguments that are probably not intended. It may be nil.
 	Lint func(args any) []ArgumentError
 
+	// LintUsage is like Lint, for findings that depend on other components. id lacks the path of the
+	// module, and isMentioned reports whether any file of the configuration has a text.
+	LintUsage func(args any, id string, isMentioned func(text string) bool) []ArgumentError
+
 	// CachesCredentials reports whether an instance reads the credential files in args only when it is
 	// built or updated. The pipeline then updates it when they change. Nil means false.
 	CachesCredentials func(args any) bool

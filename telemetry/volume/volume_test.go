@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/metrics/remotewrite/wire"
@@ -43,7 +42,7 @@ func countDropped(t *testing.T, rule string, series ...labels.Labels) (dropped i
 		t.Fatalf("%s: %v", rule, err)
 	}
 	for _, lset := range series {
-		if _, after := rules.Apply(lset, list, model.UTF8Validation); after.IsEmpty() {
+		if _, after := rules.Apply(lset, list); after.IsEmpty() {
 			dropped++
 		}
 	}

@@ -3,7 +3,6 @@ package rules
 import (
 	"testing"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 )
 
@@ -18,7 +17,7 @@ func TestApplyExplainsMisses(t *testing.T) {
 			r.SourceLabels = []string{source}
 		}
 
-		steps, _ := Apply(labels.FromStrings("env", "production"), []*Rule{r}, model.UTF8Validation)
+		steps, _ := Apply(labels.FromStrings("env", "production"), []*Rule{r})
 		if steps[0].Miss != want {
 			t.Errorf("%s: got %q, want %q", steps[0].Rule, steps[0].Miss, want)
 		}

@@ -200,10 +200,8 @@ func (r *Rule) isTooLarge(size, total int) bool {
 	return total > maxTrialBytes || source*(1+strings.Count(r.Replacement+r.TargetLabel, "$")) > maxRuleBytes
 }
 
-// Apply returns the labels after each rule, stopping at a rule that drops them. A replace rule is
-// skipped if its target label is not valid in the scheme names, as happens with non-legacy names in
-// rules for series.
-func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) (steps []status.Rule, after telemetry.Labels) {
+// Apply returns the labels after each rule, stopping at a rule that drops them.
+func Apply(before telemetry.Labels, list []*Rule) (steps []status.Rule, after telemetry.Labels) {
 	b := labels.NewBuilder(before)
 	size := int(before.ByteSize())
 	total := 0
@@ -221,7 +219,6 @@ func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) 
 			continue
 		}
 
-		c.NameValidationScheme = names
 		miss := explainMiss(c, b.Labels())
 		if !relabel.ProcessBuilder(b, c) {
 			return append(steps, status.Rule{Rule: r.Line(), Miss: miss}), labels.EmptyLabels()

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/grafana/alloy/syntax"
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -25,7 +24,7 @@ func applyText(t *testing.T, text, rules string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps, out := Apply(ls, list, model.UTF8Validation)
+	steps, out := Apply(ls, list)
 	if len(steps) > 0 && !steps[len(steps)-1].Kept {
 		return "dropped by " + steps[len(steps)-1].Rule
 	}
@@ -123,7 +122,7 @@ func TestRulesBehaveAsInComponents(t *testing.T) {
 		valid++
 		b := labels.NewBuilder(ls)
 		kept := relabel.ProcessBuilder(b, args.Rules(other.Rules)...)
-		steps, got := Apply(ls, list, model.UTF8Validation)
+		steps, got := Apply(ls, list)
 		if steps[0].Kept != kept || (kept && !labels.Equal(got, b.Labels())) {
 			t.Fatalf("%s gives %s, %t; in a component %s, %t", &text, got, steps[0].Kept, b.Labels(), kept)
 		}
@@ -207,7 +206,7 @@ func FuzzTry(f *testing.F) {
 			return
 		}
 		if list, err := Parse(rules); err == nil {
-			Apply(ls, list, model.LegacyValidation)
+			Apply(ls, list)
 		}
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/pmezard/go-difflib/difflib"
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -63,13 +62,11 @@ func (c *Config) explainStages(ctx context.Context, first Component, in Input) (
 
 func explainRules(c Component, in Input) (lines []string, err error) {
 	sets := []telemetry.Labels{in.Labels}
-	names := model.UTF8Validation
 	switch c.Kind.Data {
 	case live.Metrics:
 		var samples []sample
 		samples, err = parsePage(in)
 		sets = nil
-		names = model.LegacyValidation
 		for _, s := range samples {
 			sets = append(sets, s.labels)
 		}
@@ -80,7 +77,7 @@ func explainRules(c Component, in Input) (lines []string, err error) {
 	list := rules.Of(c.Arguments, "rule")
 	for _, before := range sets {
 		lines = append(lines, before.String())
-		steps, _ := rules.Apply(before, list, names)
+		steps, _ := rules.Apply(before, list)
 		for i, step := range steps {
 			lines = append(lines, fmt.Sprintf("  %d %s: %s", i+1, step.Rule, describeRule(before, step)))
 			before = step.Labels

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -69,7 +68,6 @@ func (s *search) applyBlocks(i item, c plan.Component, list int, name string) (_
 	for _, rule := range c.Rules[list] {
 		if s.compiled[rule] == nil {
 			s.compiled[rule], _ = rule.Compile() // the component has accepted it
-			s.compiled[rule].NameValidationScheme = model.LegacyValidation
 		}
 		configs = append(configs, s.compiled[rule])
 	}

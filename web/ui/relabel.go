@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/pipeline"
@@ -65,7 +64,7 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 		p.RulesFault = err.Error()
 	}
 	if !ls.IsEmpty() && len(list) > 0 {
-		steps, after := rules.Apply(ls, list, model.UTF8Validation)
+		steps, after := rules.Apply(ls, list)
 		trace := newRelabelTrace(status.Relabelling{Before: ls, Steps: steps})
 		p.Tried = &trace
 		p.After = labelPairs(status.HideLabels(after))
@@ -232,7 +231,7 @@ func withExternal(ls telemetry.Labels, external reflect.Value) telemetry.Labels 
 // traceRules applies the rules of a component to a series, and returns the trace and the resulting
 // labels.
 func traceRules(id string, ls telemetry.Labels, list []*rules.Rule) (relabelTrace, telemetry.Labels) {
-	steps, after := rules.Apply(ls, list, model.LegacyValidation)
+	steps, after := rules.Apply(ls, list)
 	return newRelabelTrace(status.Relabelling{Component: id, Before: status.HideLabels(ls), Steps: steps}), after
 }
 

@@ -72,6 +72,11 @@ func (p configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 		if c.MetricNameEscapingScheme == model.AllowUTF8 && c.MetricNameValidationScheme == model.UnsetValidation {
 			c.MetricNameValidationScheme = model.UTF8Validation // requesting UTF-8 names implies accepting them
 		}
+		for _, r := range slices.Concat(c.RelabelConfigs, c.MetricRelabelConfigs) {
+			if r != nil { // Validate reports it
+				r.NameValidationScheme = model.UTF8Validation // as in all rules; the scheme of c is for the page
+			}
+		}
 		if err := c.Validate(p.global); err != nil {
 			return nil, fmt.Errorf("check scrape configuration: %w", err)
 		}

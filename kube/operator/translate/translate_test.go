@@ -19,6 +19,7 @@ import (
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	monitoringv1alpha1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1alpha1"
 	promconfig "github.com/prometheus/common/config"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v2"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -85,6 +86,21 @@ func TestObjectsCannotNameUnixSockets(t *testing.T) {
 }
 
 // The component's rules run first, so an object's rules can read and override their results.
+func TestRulesOfObjectsWriteUTF8Names(t *testing.T) {
+	const rules = "[{sourceLabels: [team], targetLabel: my-team}]"
+	object := newObject(t, "ServiceMonitor", "endpoints: [{port: web, relabelings: "+rules+", metricRelabelings: "+rules+"}]")
+	res, err := New(Config{Interval: time.Minute, Timeout: time.Second}).Translate(object, newFakeLookup(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	b := labels.NewBuilder(labels.FromStrings("team", "shop"))
+	relabel.ProcessBuilder(b, res.Scrapes[0].MetricRelabelConfigs...)
+	if b.Get("my-team") != "shop" {
+		t.Errorf("got %s; want the label my-team", b.Labels())
+	}
+}
+
 func TestRulesOfTheComponentComeFirst(t *testing.T) {
 	first := &relabel.Config{Separator: ";", Regex: relabel.DefaultRelabelConfig.Regex, TargetLabel: "team", Replacement: "a", Action: relabel.Replace}
 	for kind, fields := range map[string]string{

@@ -17,14 +17,16 @@ var errNoName = errors.New("metric name is missing")
 // completeLabels adds the target's labels to lset and validates the result. An error fails the
 // whole scrape, because a partial result would hide that the target is faulty.
 func (r *Rules) completeLabels(lset telemetry.Labels, target *Target) (telemetry.Labels, error) {
+	// The scheme applies to the names on the page. Those of the target come from rules, which allow UTF-8.
+	hasValidNames := lset.IsValid(r.ValidationScheme)
 	lset = target.addLabels(lset, r.HonorLabels)
 
 	if !lset.Has(model.MetricNameLabel) {
 		return lset, errNoName
 	}
-	if !lset.IsValid(r.ValidationScheme) {
+	if !hasValidNames || !lset.IsValid(model.UTF8Validation) {
 		err := fmt.Errorf("metric name or label name is invalid: %s", lset)
-		return lset, condition.Wrap(err, condition.Condition{Detail: r.describeInvalid(lset)})
+		return lset, condition.Wrap(err, condition.Condition{Detail: r.describeInvalid(lset, target)})
 	}
 	if name, twice := lset.HasDuplicateLabelNames(); twice {
 		cause := fmt.Sprintf("label %q is given twice", name)
@@ -34,11 +36,11 @@ func (r *Rules) completeLabels(lset telemetry.Labels, target *Target) (telemetry
 }
 
 // describeInvalid names the part of lset that is invalid.
-func (r *Rules) describeInvalid(lset telemetry.Labels) string {
+func (r *Rules) describeInvalid(lset telemetry.Labels, target *Target) string {
 	cause := fmt.Sprintf("the metric name %.100q is invalid", lset.Get(model.MetricNameLabel))
 	lset.Range(func(l labels.Label) {
 		switch {
-		case !r.ValidationScheme.IsValidLabelName(l.Name):
+		case !r.ValidationScheme.IsValidLabelName(l.Name) && !target.Labels.Has(l.Name):
 			cause = fmt.Sprintf("the label name %.100q is invalid", l.Name)
 		case !model.LabelValue(l.Value).IsValid():
 			cause = fmt.Sprintf("the value of the label %.100q is invalid UTF-8", l.Name)
