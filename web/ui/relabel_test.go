@@ -88,7 +88,7 @@ func TestSeriesAreFollowedToTheirReceivers(t *testing.T) {
 	}
 	f(labelsOf("__name__", "up", "job", "api"),
 		"prometheus.remote_write.w http://me:(redacted)@one/: __name__=up cluster=c1 job=api team=x-api",
-		"prometheus.remote_write.w http://two/: __name__=up cluster=c1 job=api team=x-api",
+		"prometheus.remote_write.w http://two/: __name__=up a.b=x-api cluster=c1 job=api team=x-api",
 		"prometheus.echo.e : __name__=up job=api")
 	f(labelsOf("job", "web"),
 		"prometheus.remote_write.w http://me:(redacted)@one/: cluster=c1 job=web team=x-web",
