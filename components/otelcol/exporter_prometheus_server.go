@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/divvy-collector/divvy/otel/exporters"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -15,7 +14,7 @@ const prometheusServerName = "otelcol.exporter.prometheus_server"
 func describePrometheusServer() *kind {
 	return &kind{
 		name:    prometheusServerName,
-		factory: adaptFactory(exporters.PrometheusServer),
+		factory: adaptFactory(newPrometheusServerFactory),
 		adjust:  adjustPrometheusServer,
 		check:   checkPrometheusServer,
 	}

@@ -126,7 +126,8 @@ func TestPrometheusServerCountsWhatItCannotServe(t *testing.T) {
 		awaitPage(t, pageClient, fmt.Sprint("http://", addrs[1], "/metrics"), "# TYPE m ")
 	}
 
-	if got := fmt.Sprintf("%+v", n.ListBalances(accounting.Query{})); !strings.Contains(got, "cannot serve a series") {
+	query := accounting.Query{Component: prometheusServerName + ".x"}
+	if got := fmt.Sprintf("%+v", n.ListBalances(query)); !strings.Contains(got, "cannot serve a series") {
 		t.Errorf("the balances have no error: %s", got)
 	}
 }

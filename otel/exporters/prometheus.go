@@ -20,25 +20,25 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/divvy-collector/divvy/base/accounting"
-	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/otel/memorylimit"
 	"github.com/divvy-collector/divvy/otel/servers"
 )
 
 // PrometheusServer returns the factory of the Collector's exporter prometheus. Its page is served on
 // the sockets of an servers.Host, so that the port stays open during a reload and has the limits
-// of all listeners.
-func PrometheusServer() exporter.Factory {
+// of all listeners. newAdapt returns a function that adds the selected attributes of a resource to
+// its points, and renames colliding ones.
+func PrometheusServer(newAdapt func(*prometheusexporter.Config) func(pmetric.ResourceMetrics)) exporter.Factory {
 	upstream := prometheusexporter.NewFactory()
 
 	create := func(ctx context.Context, set exporter.Settings, c component.Config) (exporter.Metrics, error) {
 		cfg := *c.(*prometheusexporter.Config)
-		e := &prometheusServer{config: cfg.ServerConfig, page: describePage(&cfg)}
+		e := &prometheusServer{config: cfg.ServerConfig, adapt: newAdapt(&cfg)}
 		e.servers.Telemetry = set.TelemetrySettings
 
 		set.Logger = zap.New(zapcore.NewTee(set.Logger.Core(), e.errors.newCore()))
 
-		// Upstream would overwrite the attributes of points, so e.page promotes those of resources.
+		// Upstream would overwrite the attributes of points, so e.adapt promotes those of resources.
 		cfg.ResourceConstantLabels.Included = nil
 		cfg.ResourceConstantLabels.Excluded = nil
 
@@ -59,7 +59,7 @@ func PrometheusServer() exporter.Factory {
 type prometheusServer struct {
 	exporter.Metrics
 	config  confighttp.ServerConfig
-	page    otlp.Page
+	adapt   func(pmetric.ResourceMetrics)
 	errors  errorCounter
 	servers servers.Servers
 }
@@ -81,7 +81,7 @@ func (e *prometheusServer) Start(ctx context.Context, host component.Host) error
 // sum 0. Upstream would not serve these series.
 func (e *prometheusServer) ConsumeMetrics(ctx context.Context, d pmetric.Metrics) error {
 	for _, r := range d.ResourceMetrics().All() {
-		e.page.AdaptAttributes(r)
+		e.adapt(r)
 
 		for _, s := range r.ScopeMetrics().All() {
 			for _, m := range s.Metrics().All() {

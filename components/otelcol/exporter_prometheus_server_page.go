@@ -1,4 +1,4 @@
-package exporters
+package otelcol
 
 import (
 	"regexp"
@@ -6,11 +6,18 @@ import (
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/prometheusexporter"
 	"github.com/prometheus/otlptranslator"
-	"go.uber.org/zap/zapcore"
+	"go.opentelemetry.io/collector/exporter"
+	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/metrics/otlp"
+	"github.com/divvy-collector/divvy/otel/exporters"
 )
+
+func newPrometheusServerFactory() exporter.Factory {
+	return exporters.PrometheusServer(func(cfg *prometheusexporter.Config) func(pmetric.ResourceMetrics) {
+		return describePage(cfg).AdaptAttributes
+	})
+}
 
 // describePage returns the labels that the upstream exporter derives from cfg.
 func describePage(cfg *prometheusexporter.Config) otlp.Page {
@@ -36,25 +43,4 @@ func compileWildcards(patterns []string) *regexp.Regexp {
 	quoted := regexp.QuoteMeta(strings.Join(patterns, "\n"))
 	alternatives := strings.NewReplacer(`\*`, ".*", `\?`, ".", "\n", "|").Replace(quoted)
 	return regexp.MustCompile("(?s)^(?:" + strings.ToValidUTF8(alternatives, ".") + ")$")
-}
-
-// An errorCounter counts the series that the upstream exporter cannot serve, which it only logs.
-// They count as errors and not as failed, because they were delivered, and fail at each scrape.
-type errorCounter struct{ ledger *accounting.Ledger }
-
-// newCore returns a log core that passes errors to c.
-func (c *errorCounter) newCore() zapcore.Core {
-	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message", SkipLineEnding: true})
-	return zapcore.NewCore(encoder, zapcore.AddSync(c), zapcore.ErrorLevel)
-}
-
-// Write counts one message.
-func (c *errorCounter) Write(message []byte) (int, error) {
-	c.ledger.Add(accounting.Entry{
-		Step:    "serve",
-		Unit:    accounting.Items,
-		Errors:  1,
-		Failure: accounting.Failure{Error: "cannot serve a series", Content: string(message)}, // it may quote labels
-	})
-	return len(message), nil
 }
