@@ -29,7 +29,7 @@ type Format struct {
 	namesZone bool // see HasOnlyZoneName
 }
 
-// layouts holds the named layouts. They use the configured location only for the name of a zone.
+// layouts holds the named layouts.
 var layouts = map[string]string{
 	"ANSIC":       time.ANSIC,
 	"UnixDate":    time.UnixDate,
@@ -76,9 +76,6 @@ func NewFormat(format, location string) (*Format, error) {
 
 	f.layout = cmp.Or(layouts[format], format)
 	f.namesZone = HasOnlyZoneName(f.layout)
-	if layouts[format] != "" && !f.namesZone {
-		f.location = nil
-	}
 	if f.layout == time.RFC3339Nano {
 		f.parse = RFC3339
 	}
