@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
@@ -74,13 +75,25 @@ func formatSource(from string, i int) string { return fmt.Sprintf("%s:%d", from,
 
 var errNoList = errors.New(`it is not a list of groups like [{"targets": ["host:9100"]}]`)
 
-// parseYAML is like yaml.UnmarshalStrict, but names no types of Go.
+// parseYAML appends the items of all documents. Its errors name no types of Go.
 func parseYAML(text []byte, items *[]rawValue) error {
-	err := yaml.UnmarshalStrict(text, items)
-	if _, isMismatch := errors.AsType[*yaml.TypeError](err); isMismatch {
-		return errNoList
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	documents.SetStrict(true)
+
+	for {
+		var next []rawValue
+		err := documents.Decode(&next)
+		_, isMismatch := errors.AsType[*yaml.TypeError](err)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case isMismatch:
+			return errNoList
+		case err != nil:
+			return err
+		}
+		*items = append(*items, next...)
 	}
-	return err
 }
 
 // parseJSON is like json.Unmarshal, but adds the line number to syntax errors.

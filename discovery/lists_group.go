@@ -67,7 +67,9 @@ func decodeGroup(item rawValue) (addresses []scalar, labels map[string]scalar, r
 				_ = fields[key].decode(&addresses[0]) // a scalar accepts every value
 			}
 		case "labels":
-			if fields[key].decode(&labels) != nil {
+			var list []rawValue
+			isEmptyList := fields[key].decode(&list) == nil && len(list) == 0 // PHP writes an empty map so
+			if !isEmptyList && fields[key].decode(&labels) != nil {
 				return nil, nil, "has labels that are not an object with each name once"
 			}
 		default:

@@ -78,6 +78,7 @@ func TestOddEntryOfAListCostsNoOther(t *testing.T) {
 	f(`{"targets": ["b"], "labels": {"v": 1.10, "id": 12345678901234567890, "on": true}}`, `b{id="12345678901234567890", on="true", v="1.10"}`, "")
 	f(`{"targets": ["b"], "labels": {"none": null, "word": "null"}}`, `b{none="", word="null"}`, "")
 	f(`{"targets": "b", "labels": null}`, "b{}", "")
+	f(`{"targets": ["b"], "labels": []}`, "b{}", "")
 	f(`{"targets": null}`, "", "")
 	f(`{"targets": ["b"], "labels": {"roles": ["web"], "k": "v"}}`, `b{k="v"}`, `group 2 has a list or an object as the label "roles"`)
 	f(`{"targets": ["b"], "labels": {"__meta_x": {}}}`, "b{}", `group 2 has a list or an object as the label "__meta_x"`)
@@ -91,6 +92,13 @@ func TestOddEntryOfAListCostsNoOther(t *testing.T) {
 }
 
 // Skipped entries are counted and named, but the cluster does not wait for them as for a missing list.
+func TestAllDocumentsOfAListAreRead(t *testing.T) {
+	list, err := parseList([]byte("---\n- targets: [a]\n---\n# none\n---\n- targets: [b]\n"), true, "from", "f")
+	if err != nil || len(list.groups) != 2 || list.groups[1].Targets[0]["__address__"] != "b" {
+		t.Errorf("got %v, %v", list.groups, err)
+	}
+}
+
 func TestSkippedEntriesAreNoFailure(t *testing.T) {
 	tracker := &problemTracker{}
 	log := slog.New(problemHandler{slog.NewTextHandler(io.Discard, nil), tracker})
