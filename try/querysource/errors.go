@@ -47,13 +47,16 @@ func isResponse(err error) bool {
 // vmauth, and Grafana's alerting for a plugin that it does not support.
 var unknownPathText = regexp.MustCompile(`unsupported path requested|missing route for|unexpected datasource type`)
 
+// unknownSourceText matches Grafana's own 404, with which it has not asked the data source.
+var unknownSourceText = regexp.MustCompile(`(?i)data ?source not found|unable to find data ?source`)
+
 // isUnknownPath reports whether err is the response of a server that lacks the requested API.
 func isUnknownPath(err error) bool {
 	rejection, ok := errors.AsType[*statusError](err)
 	if ok && rejection.status == http.StatusBadRequest {
 		return unknownPathText.Match(rejection.body)
 	}
-	return ok && rejection.status == http.StatusNotFound
+	return ok && rejection.status == http.StatusNotFound && !unknownSourceText.Match(rejection.body)
 }
 
 // removeQuotes returns an error of the HTTP client without the URL of a redirect or the response of

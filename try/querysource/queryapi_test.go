@@ -188,6 +188,7 @@ func TestDataSourceLacksRulesOnlyIfThePathIsUnknown(t *testing.T) {
 
 	const unknown = `rules of data source "Fast" | is not read`
 	f(denied, denied, unknown)
+	f(respond(404, `{"message": "data source not found"}`), respond(404, `{"message": "Data source not found"}`), unknown)
 	f(denied, notFound, unknown)
 	f(otherPlugin, denied, unknown)
 	f(notFound, respond(400, ""), unknown)
