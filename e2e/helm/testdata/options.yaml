@@ -15,7 +15,7 @@ metrics:
       - name: mesh
         default: true
         fallbackScrapeProtocol: PrometheusText1.0.0
-        tlsConfig: {caFile: /ca, certFile: /cert, keyFile: /key, insecureSkipVerify: true}
+        tlsConfig: {ca: {}, cert: {}, caFile: /ca, certFile: /cert, keyFile: /key, insecureSkipVerify: true}
         authorization: {type: Bearer, credentialsFile: /token}
         attachMetadata: {node: true}
         relabelings: [{sourceLabels: [a], targetLabel: camelCase, action: Replace}]

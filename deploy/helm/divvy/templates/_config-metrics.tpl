@@ -214,7 +214,15 @@ prometheus.scrape "annotated_pods" {
 {{/* The block for a scrape class of the Prometheus Operator, which is the argument. Only the names differ. */}}
 {{- define "divvy.config.scrapeClass" -}}
 {{- $blocks := dict "relabelings" "relabel_rule" "metricRelabelings" "metric_relabel_rule" -}}
-{{- $json := toJson . -}}
+{{- /* An exported Prometheus resource often has an empty ca and cert. */ -}}
+{{- $class := deepCopy . -}}
+{{- range $name, $value := $class.tlsConfig -}}
+{{- if not $value -}}
+{{- $_ := unset $class.tlsConfig $name -}}
+{{- end -}}
+{{- end -}}
+
+{{- $json := toJson $class -}}
 {{- range $key := regexFindAll `"\w+":` $json -1 -}}
 {{- $name := trimAll `":` $key -}}
 {{- $json = replace $key (get $blocks $name | default (snakecase $name) | printf "%q:") $json -}}
