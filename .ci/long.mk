@@ -28,7 +28,7 @@ race-rest: .cache/ci ## the race detector for the packages and tests that make r
 	@$(RACE) $(filter-out $(RACED:./%=\%/divvy/%),$(PACKAGES))
 
 # SEEDED are the packages whose tests do more in make long.
-SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-dir=e2e 'long\.(Pick|Require)' . | xargs dirname | sort -u)
+SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-dir=e2e 'testenv\.(Pick|RequireLong)' . | xargs dirname | sort -u)
 
 # The timeout leaves room for seeds-cluster, which takes almost an hour on a slow machine.
 SEEDS = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 90m
