@@ -121,7 +121,8 @@ func (b board) listCrashes(own string, now time.Time) (crashes []sheet) {
 // findRetry returns until when the target of m is set aside. m has at least maxStrikes.
 //
 // A slow response is read most of the time, so any loop of crashes soon hits it twice. If the node of the process
-// own has several crashes that no target explains, it therefore skips only one scrape.
+// own has several crashes that no target explains, it therefore skips only one scrape. So it does if
+// another target explains the crash of m.
 func (b board) findRetry(m mark, interval time.Duration, own string, now time.Time) time.Time {
 	cleared := b.listCleared()
 	isSuspect := func(read mark) bool { return read.At.After(cleared[read.Key].At) || cleared[read.Key].IsRelease }
@@ -134,8 +135,22 @@ func (b board) findRetry(m mark, interval time.Duration, own string, now time.Ti
 	}
 
 	pause := backoff.Delay(minBackoff, maxBackoff, m.Strikes-maxStrikes)
-	if unexplained >= minCrashes {
+	if unexplained >= minCrashes || b.hasOtherCulprit(m, own) {
 		pause = min(pause, interval*3/2) // ends between two slots
 	}
 	return m.At.Add(pause)
+}
+
+// hasOtherCulprit reports whether the process that has left m was also reading a target that is set aside too.
+func (b board) hasOtherCulprit(m mark, own string) bool {
+	strikes := b.listStrikes(own)
+	isSame := func(read mark) bool { return read.Key == m.Key && read.At.Equal(m.At) }
+	isCulprit := func(read mark) bool { return read.Key != m.Key && strikes[read.Key].Strikes >= maxStrikes }
+
+	for _, s := range b {
+		if slices.ContainsFunc(s.Reading, isSame) && slices.ContainsFunc(s.Reading, isCulprit) {
+			return true
+		}
+	}
+	return false
 }

@@ -27,8 +27,14 @@ func TestDeadlyTargetEndsAtMostThreeProcesses(t *testing.T) {
 					}
 					time.Sleep(minBackoff)
 
+					// Two deaths leave a last node, which skips the targets that the dead ones were reading.
+					maxSkips := 0
+					if nodes == deadly+1 {
+						maxSkips = 2
+					}
+
 					share := w.measureShare(began.Add(time.Minute), 3*time.Minute)
-					if w.countDeaths() > 3*deadly || share < 0.99 || w.findMostSkips() > 0 {
+					if w.countDeaths() > 3*deadly || share < 0.99 || w.findMostSkips() > maxSkips {
 						t.Errorf("%d deaths, %.1f%% of the scrapes, %d skips", w.countDeaths(), 100*share, w.findMostSkips())
 					}
 					if text := w.describeConditions(); !strings.Contains(text, "target-set-aside target-60") {
@@ -60,6 +66,24 @@ func TestLastNodeWaitsForAPeerToRemember(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTargetThatWasReadBesideAnotherFatalOneIsSoonRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		innocent, fatal := Target{Key: 1, Interval: interval}, Target{Key: 2, Interval: interval}
+		now := time.Now()
+		q := Open(Config{FS: vfs.NewMem()})
+		q.mergeLocked(board{
+			"a": {Node: "a", ChangedAt: now, Reading: []mark{{Target: innocent, Strikes: 2, At: now}, {Target: fatal, Strikes: 1, At: now}}},
+			"b": {Node: "b", ChangedAt: now, Reading: []mark{{Target: fatal, Strikes: 2, At: now.Add(time.Second)}}},
+		})
+
+		time.Sleep(2 * interval)
+		_, innocentErr := q.Check(innocent, false)
+		if _, fatalErr := q.Check(fatal, false); innocentErr != nil || fatalErr == nil {
+			t.Errorf("got %v and %v; want only the fatal target to be set aside", innocentErr, fatalErr)
+		}
+	})
 }
 
 func TestReportEndsWhenTheTargetIsChanged(t *testing.T) {
