@@ -51,19 +51,32 @@ func listReservedLabels(in scopedMetric, namer otlptranslator.LabelNamer, hasSco
 	return reserved
 }
 
+// cacheLabelNames returns a function that gives the label for the name of an attribute, or "" if the name is
+// invalid. Most points of a request have the same names.
+func cacheLabelNames(namer otlptranslator.LabelNamer) func(name string) string {
+	labels := map[string]string{}
+	return func(name string) string {
+		label, isCached := labels[name]
+		if !isCached {
+			label, _ = namer.Build(name)
+			labels[name] = label
+		}
+		return label
+	}
+}
+
 // exportFrom renames the attributes that would become reserved labels.
-func (reserved reservedLabels) exportFrom(attributes pcommon.Map, namer otlptranslator.LabelNamer) {
+func (reserved reservedLabels) exportFrom(attributes pcommon.Map, labelOf func(name string) string) {
 	var colliding []string
 	for name := range attributes.All() {
-		label, _ := namer.Build(name) // an invalid name collides with nothing
-		if _, ok := reserved[label]; ok {
+		if _, ok := reserved[labelOf(name)]; ok {
 			colliding = append(colliding, name)
 		}
 	}
 
 	slices.Sort(colliding)
 	for _, name := range colliding {
-		label, _ := namer.Build(name)
+		label := labelOf(name)
 		exportAttribute(attributes, name, label, reserved[label])
 	}
 }
@@ -87,17 +100,26 @@ func putAttribute(attributes pcommon.Map, name, value string) {
 	attributes.PutStr(name, value)
 }
 
-// exportReserved renames the attributes of r and its points that Convert would overwrite.
-func (s Settings) exportReserved(r pmetric.ResourceMetrics) {
-	resource := r.Resource().Attributes()
-	listTargetLabels(resource).exportFrom(resource, s.labelNamer(originOTLP))
+// exportReserved renames the attributes of resources and points that Convert would overwrite.
+func (s Settings) exportReserved(d pmetric.Metrics) {
+	labelOf := map[origin]func(string) string{originOTLP: cacheLabelNames(s.labelNamer(originOTLP))}
 
-	for _, scope := range r.ScopeMetrics().All() {
-		for _, m := range scope.Metrics().All() {
-			in := scopedMetric{r, scope, m}
-			namer := s.labelNamer(originOf(m))
-			reserved := listReservedLabels(in, namer, s.hasScopeLabels(in))
-			visitPoints(m, func(point pcommon.Map) { reserved.exportFrom(point, namer) })
+	for _, r := range d.ResourceMetrics().All() {
+		resource := r.Resource().Attributes()
+		listTargetLabels(resource).exportFrom(resource, labelOf[originOTLP])
+
+		for _, scope := range r.ScopeMetrics().All() {
+			for _, m := range scope.Metrics().All() {
+				o := originOf(m)
+				namer := s.labelNamer(o)
+				if labelOf[o] == nil {
+					labelOf[o] = cacheLabelNames(namer)
+				}
+
+				in := scopedMetric{r, scope, m}
+				reserved := listReservedLabels(in, namer, s.hasScopeLabels(in))
+				visitPoints(m, func(point pcommon.Map) { reserved.exportFrom(point, labelOf[o]) })
+			}
 		}
 	}
 }
@@ -116,6 +138,7 @@ type Page struct {
 func (p Page) AdaptAttributes(r pmetric.ResourceMetrics) {
 	resource := r.Resource().Attributes()
 	promoted := slices.DeleteFunc(sortNames(resource), func(name string) bool { return !p.IsPromoted(name) })
+	labelOf := cacheLabelNames(p.Namer)
 
 	for _, scope := range r.ScopeMetrics().All() {
 		for _, m := range scope.Metrics().All() {
@@ -126,21 +149,21 @@ func (p Page) AdaptAttributes(r pmetric.ResourceMetrics) {
 				for _, name := range promoted {
 					putAttribute(point, name, readText(resource, name))
 				}
-				reserved.exportFrom(point, p.Namer)
-				p.exportRejected(point)
+				reserved.exportFrom(point, labelOf)
+				exportRejected(point, labelOf)
 			})
 		}
 	}
 
-	listTargetLabels(resource).exportFrom(resource, p.Namer) // for target_info
-	p.exportRejected(resource)
+	listTargetLabels(resource).exportFrom(resource, labelOf) // for target_info
+	exportRejected(resource, labelOf)
 }
 
 // exportRejected renames the attributes whose label is repeated, or begins with two underscores.
-func (p Page) exportRejected(attributes pcommon.Map) {
+func exportRejected(attributes pcommon.Map, labelOf func(name string) string) {
 	values := map[string]string{}
 	for _, name := range slices.Backward(sortNames(attributes)) { // a_b keeps its name, and not a.b
-		label, _ := p.Namer.Build(name)
+		label := labelOf(name)
 		winner, isRepeated := values[label]
 		if isRepeated || strings.HasPrefix(label, model.ReservedLabelPrefix) {
 			exportAttribute(attributes, name, label, winner)

@@ -27,8 +27,9 @@ var instanceAttributes = []string{model.InstanceLabel, podName, "k8s.pod.uid", "
 // Invariant: the result depends only on the data of one resource. All nodes therefore write a stream
 // to the same series, whichever other streams they receive, and so does a node after its restart.
 func SeparateStreams(d pmetric.Metrics, s Settings) {
+	s.exportReserved(d)
+
 	for _, r := range d.ResourceMetrics().All() {
-		s.exportReserved(r)
 		if !s.ResourceLabels {
 			labelProcess(r, findInstance(r.Resource().Attributes(), s.Host))
 		}
