@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// parseGroup returns a group of a target list, or nil, and the reasons for whatever it has left out.
+// parseGroup returns a group of a target list, or nil, and a reason for each skipped part.
 func parseGroup(item rawValue) (_ *targetgroup.Group, reasons []string) {
 	addresses, labels, reason := decodeGroup(item)
 	if reason != "" {
@@ -67,9 +67,7 @@ func decodeGroup(item rawValue) (addresses []scalar, labels map[string]scalar, r
 				_ = fields[key].decode(&addresses[0]) // a scalar accepts every value
 			}
 		case "labels":
-			var list []rawValue
-			isEmptyList := fields[key].decode(&list) == nil && len(list) == 0 // PHP writes an empty map so
-			if !isEmptyList && fields[key].decode(&labels) != nil {
+			if fields[key].decode(&labels) != nil && !fields[key].isEmptyList() { // PHP encodes an empty map as []
 				return nil, nil, "has labels that are not an object with each name once"
 			}
 		default:
@@ -88,6 +86,11 @@ func (v rawValue) decode(to any) error {
 		return nil
 	}
 	return v.unmarshal(to)
+}
+
+func (v rawValue) isEmptyList() bool {
+	var list []rawValue
+	return v.decode(&list) == nil && len(list) == 0
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
