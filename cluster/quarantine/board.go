@@ -120,9 +120,10 @@ func (b board) listCrashes(own string, now time.Time) (crashes []sheet) {
 
 // findRetry returns until when the target of m is set aside. m has at least maxStrikes.
 //
-// A slow response is read most of the time, so any loop of crashes soon hits it twice. If the node of the process
-// own has several crashes that no target explains, it therefore skips only one scrape. So it does if
-// another target explains the crash of m.
+// The target skips only one scrape if its strikes may have another cause:
+//   - The node of the process own has several crashes that no target explains. A slow response is read most
+//     of the time, so any crash loop soon hits it twice.
+//   - Another fatal target was read at the same time.
 func (b board) findRetry(m mark, interval time.Duration, own string, now time.Time) time.Time {
 	cleared := b.listCleared()
 	isSuspect := func(read mark) bool { return read.At.After(cleared[read.Key].At) || cleared[read.Key].IsRelease }

@@ -12,7 +12,8 @@
 //	                                            ▲────── released, or changed ─────┘
 //
 // A node reads only one response with earlier strikes at a time, so a target that was merely read
-// beside the fatal one gets no second strike, or is soon retried if a second fatal one has caused it. The last node of a cluster reads none until a peer is back.
+// beside the fatal one gets no second strike from it. If another fatal target causes that strike, the
+// retry comes early. The last node of a cluster reads no such response until a peer is back.
 //
 // Each process writes only its own sheet of strikes. It stores all sheets that it knows on disk, and
 // exchanges those with strikes with the keepers, its first three peers by name. Keepers decide nothing.

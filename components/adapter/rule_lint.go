@@ -21,7 +21,7 @@ var (
 
 // LintRemovedLabels returns a Kind.LintUsage that finds rules which read a label after the source has
 // removed it. items names the data, and listRules returns the lists of rules in the arguments. keepers
-// are the arguments and component types that can pass such labels on; if one is used, nothing is found.
+// are the arguments and component types that can pass such labels on; if one is used, no rule is reported.
 func LintRemovedLabels[A any](
 	items string, listRules func(A) [][]*args.Rule, keepers ...string,
 ) func(any, string, func(string) bool) []component.ArgumentError {

@@ -25,7 +25,8 @@ func describePage(cfg *prometheusexporter.Config) otlp.Page {
 	if len(promoted.Included) == 0 && len(promoted.Excluded) > 0 {
 		promoted.Included = []string{"*"}
 	}
-	included, excluded := compileWildcards(promoted.Included), compileWildcards(promoted.Excluded)
+	included := compileWildcards(promoted.Included)
+	excluded := compileWildcards(promoted.Excluded)
 
 	strategy := otlptranslator.TranslationStrategyOption(cfg.TranslationStrategy)
 	allowsUTF8 := strategy == otlptranslator.NoUTF8EscapingWithSuffixes || strategy == otlptranslator.NoTranslation

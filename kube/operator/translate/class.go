@@ -46,16 +46,17 @@ func (t *Translator) findClass(name string) (monitoringv1.ScrapeClass, bool) {
 	return *t.conf.Classes[i].DeepCopy(), true
 }
 
-// removeCredentials removes those that a restricted object could misuse, and reports whether there
-// were any. Its pods could reuse a token. They cannot reuse a client certificate, but a prober can
-// be any host.
+// removeCredentials removes the credentials that a restricted object could misuse, and reports whether
+// the class had any. The object's pods could reuse a token. They cannot reuse a client certificate,
+// but a prober can be any host.
 func removeCredentials(class *monitoringv1.ScrapeClass, obj runtime.Object) (removed bool) {
 	removed = class.Authorization != nil
 	class.Authorization = nil
 
 	_, isProbe := obj.(*monitoringv1.Probe)
 	if tls := class.TLSConfig; isProbe && tls != nil && tls.KeyFile != "" {
-		tls.CertFile, tls.KeyFile = "", ""
+		tls.CertFile = ""
+		tls.KeyFile = ""
 		removed = true
 	}
 	return removed
