@@ -21,12 +21,16 @@ type Finding struct {
 	Status    int           `json:"status,omitempty"`   // of the rejection; 0: the loss has another reason
 	Cause     string        `json:"cause,omitempty"`    // see condition.FindReason; empty: the other fields identify the fault
 	Example   string        `json:"example,omitempty"`  // an affected series, target or sender
+	Tenant    string        `json:"tenant,omitempty"`   // with Discards: whose items the receiver rejects
+	Job       string        `json:"job,omitempty"`      // with Grows: of the target
+	App       string        `json:"app,omitempty"`      // with Grows: its namespace and application, as far as its labels tell
 
 	Since  time.Time `json:"since,omitzero"`  // zero: since Reloaded, or not known
 	Latest time.Time `json:"latest,omitzero"` // of the last failure or notice; zero: not known
 
 	Reloaded    time.Time `json:"reloaded,omitzero"`     // with DropsAll, IsCutOff and IsSilent
 	ShareBefore float64   `json:"shareBefore,omitempty"` // dropped before Reloaded, from 0 to 1
+	IsExplicit  bool      `json:"explicit,omitempty"`    // with DropsAll: the rule lists the values that it drops
 }
 
 // A Kind classifies a Finding.
@@ -139,34 +143,6 @@ func (l *Ledger) ExcludeMarkers(count func() int) {
 	}
 }
 
-// A notice is a fault that a component reports itself.
-type notice struct {
-	Finding
-	until time.Time
-}
-
-// SetNotice reports a fault for the duration d, or ends it if d is 0. A recent notice with a higher
-// Count has precedence.
-func (l *Ledger) SetNotice(f Finding, d time.Duration) {
-	if l == nil {
-		return
-	}
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	now := time.Now()
-	if f.Count >= l.notice.Count || l.notice.until.Sub(now) < d/2 {
-		f.Reason = truncateText(f.Reason)
-		f.Latest = now
-		f.Since = now
-		if l.notice.Kind == f.Kind && now.Before(l.notice.until) {
-			f.Since = l.notice.Since
-		}
-		l.notice = notice{f, now.Add(d)}
-	}
-}
-
 // countRecent returns the counts of the last findingSpan.
 func (a *account) countRecent(now time.Time) Counts {
 	return a.count().minus(a.history.findCounts(now.Add(-findingSpan)))
@@ -228,9 +204,11 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 		}
 	}
 
-	if n := l.notice; now.Before(n.until) {
-		n.Component = id
-		list = append(list, n.Finding)
+	for _, n := range l.notices {
+		if now.Before(n.until) {
+			n.Component = id
+			list = append(list, n.Finding)
+		}
 	}
 
 	// Another finding, such as rejected requests, explains the silence better.
@@ -269,15 +247,17 @@ func isMajority(n, total int64) bool {
 // input. The caller must hold mu.
 func (l *Ledger) describeDropLocked(id string, total *account) Finding {
 	c := total.countSinceReload()
+	step := l.findDroppingStepLocked()
 	return Finding{
 		Kind:        DropsAll,
 		Component:   id,
-		Step:        l.findDroppingStepLocked(),
+		Step:        step,
 		Unit:        total.unit,
 		Count:       c.Dropped,
 		Total:       max(c.In()-c.Merged, c.Dropped),
 		Reloaded:    total.reload.at,
 		ShareBefore: total.reload.share,
+		IsExplicit:  slices.ContainsFunc(l.steps, func(a *account) bool { return a.step == step && a.isExplicit }),
 	}
 }
 

@@ -23,7 +23,7 @@ type Ledger struct {
 	reloaded time.Time     // of the last call of NoteReload
 	marked   time.Time     // of the last staleness marker after that
 	interval time.Duration // see SetInterval
-	notice   notice
+	notices  []notice
 	cutOff   cutOff
 	creates  Unit   // see MarkCreated
 	deadEnds []Unit // see SetDeadEnds
@@ -39,6 +39,8 @@ type account struct {
 	last    Failure
 	history history
 	reload  baseline
+
+	isExplicit bool // of a step: see Finding.IsExplicit
 
 	in, out  meter     // only of a total
 	expected time.Time // see ExpectItems

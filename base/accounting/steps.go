@@ -35,6 +35,27 @@ func (l *Ledger) SetSteps(unit Unit, names []string) *Steps {
 	return s
 }
 
+// SetRules is like SetSteps for relabelling rules.
+func (l *Ledger) SetRules(unit Unit, rules []*relabel.Config) *Steps {
+	s := l.SetSteps(unit, NameRules(rules))
+	if s == nil {
+		return nil
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, r := range rules {
+		s.accounts[i].isExplicit = isExplicitDrop(r)
+	}
+	return s
+}
+
+// isExplicitDrop reports whether a rule drops only the values that it spells out. A wildcard, or a match of
+// a missing label, may drop more than its author expects.
+func isExplicitDrop(r *relabel.Config) bool {
+	return r.Action == relabel.Drop && !strings.ContainsAny(r.Regex.String(), "*+") && !r.Regex.MatchString("")
+}
+
 // RemoveSteps removes all steps.
 func (l *Ledger) RemoveSteps() {
 	if l != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A Cause is a series of failures with the same subject, status and reason.
+// A Cause is a series of failures with the same subject, status, reason and tenant.
 type Cause struct {
 	Failure // the latest one
 
@@ -17,8 +17,11 @@ type Cause struct {
 	Latest  time.Time `json:"latest"`
 }
 
-// maxCauses bounds a list whose subjects and reasons come from other programs.
-const maxCauses = 16
+// A list is bounded, because its subjects, reasons and tenants come from other programs.
+const (
+	maxCauses  = 16
+	maxTenants = 20 // of one cause
+)
 
 // Causes has the latest causes of failures, so that a frequent one does not hide the others. It is immutable.
 type Causes []Cause
@@ -31,15 +34,47 @@ func (list Causes) With(c Cause, pause time.Duration) Causes {
 	for _, old := range list {
 		switch {
 		case c.Latest.Sub(old.Latest) >= pause:
-		case old.Subject == c.Subject && old.Status == c.Status && old.Reason == c.Reason:
+		case old.isLike(c) && old.Tenant == c.Tenant:
 			c = old.plus(c)
 		default:
 			merged = append(merged, old)
 		}
 	}
 
-	merged = append(merged, c)
-	return merged[max(len(merged)-maxCauses, 0):]
+	return append(merged, c).trim()
+}
+
+// trim removes the oldest entries if the last one has exceeded a bound. Many tenants with one cause do not
+// displace another cause.
+func (list Causes) trim() Causes {
+	if len(list) <= maxCauses {
+		return list
+	}
+
+	last := list[len(list)-1]
+	var causes, tenants int
+	for i, c := range list {
+		if slices.IndexFunc(list, c.isLike) == i {
+			causes++
+		}
+		if c.isLike(last) {
+			tenants++
+		}
+	}
+
+	switch {
+	case tenants > maxTenants:
+		oldest := slices.IndexFunc(list, last.isLike)
+		return slices.Delete(list, oldest, oldest+1)
+	case causes > maxCauses:
+		return slices.DeleteFunc(list, list[0].isLike)
+	}
+	return list
+}
+
+// isLike reports whether two causes differ at most in their tenants.
+func (c Cause) isLike(other Cause) bool {
+	return c.Subject == other.Subject && c.Status == other.Status && c.Reason == other.Reason
 }
 
 func (c Cause) plus(newer Cause) Cause {

@@ -16,6 +16,7 @@ type Failure struct {
 	Detail string `json:"detail,omitempty"` // the text of the response, or the result of Summarise
 
 	Example string `json:"example,omitempty"` // an affected series, or the sender
+	Tenant  string `json:"tenant,omitempty"`  // of the request; empty: its data has none of its own
 }
 
 // A codedError is an error that carries a Condition.

@@ -83,7 +83,7 @@ func (r *Rules) Update(cfg Config) {
 		next = logs.Fanout(nil)
 	}
 
-	steps := r.flow.Ledger().SetSteps(accounting.Lines, accounting.NameRules(cfg.Rules))
+	steps := r.flow.Ledger().SetRules(accounting.Lines, cfg.Rules)
 	r.state.Store(&rulesState{
 		rules:  cfg.Rules,
 		change: cfg.Change,

@@ -76,7 +76,7 @@ func New(cfg Config) *Rules {
 		next:    nextSink(cfg),
 	}
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
-	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
+	r.steps = r.flow.Ledger().SetRules(accounting.Samples, cfg.Rules)
 
 	r.metrics = newMetrics(r, cfg.Registry)
 	return r
@@ -107,7 +107,7 @@ func (r *Rules) Update(cfg Config) {
 		r.revisions.own = r.rules.computeRevision(rules)
 	}
 	if !hasSameRules {
-		r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
+		r.steps = r.flow.Ledger().SetRules(accounting.Samples, cfg.Rules)
 	}
 
 	r.labels = cfg.Labels

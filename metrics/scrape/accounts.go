@@ -3,6 +3,7 @@ package scrape
 import (
 	"cmp"
 	"fmt"
+	"path"
 
 	"github.com/prometheus/common/model"
 
@@ -53,7 +54,19 @@ func (s *settings) recordInLedger(id *identity, r *scrapecache.Result) {
 		fail(r.Limited, "%s exceeds series_limit %d because of %s", id.Shown, s.cfg.Limits.Series, cause)
 	} else if r.GrownFrom > 0 {
 		text := fmt.Sprintf("%s has grown from %d to %d series because of %s", id.Shown, r.GrownFrom, r.Total, cause)
-		finding := accounting.Finding{Kind: accounting.Grows, Count: int64(r.Total - r.GrownFrom), Reason: text}
-		ledger.SetNotice(finding, 3*id.Interval)
+		ledger.SetNotice(accounting.Finding{
+			Kind:   accounting.Grows,
+			Count:  int64(r.Total - r.GrownFrom),
+			Reason: text,
+			Cause:  "series have grown",
+			Job:    id.shown.Get(model.JobLabel),
+			App:    id.nameApp(),
+		}, 3*id.Interval)
 	}
+}
+
+// nameApp returns NAMESPACE/NAME, or the part of it that the usual labels of a pod's target have.
+func (id *identity) nameApp() string {
+	get := id.shown.Get
+	return path.Join(get("namespace"), cmp.Or(get("app_kubernetes_io_name"), get("app"), get("service"), get("container")))
 }

@@ -66,7 +66,7 @@ func (r *Rules) Update(cfg Config) {
 	if next == nil {
 		next = profiles.Fanout(nil)
 	}
-	steps := r.flow.Ledger().SetSteps(accounting.Profiles, accounting.NameRules(cfg.Rules))
+	steps := r.flow.Ledger().SetRules(accounting.Profiles, cfg.Rules)
 	r.active.Store(&activeConfig{rules: cfg.Rules, steps: steps, next: next, cache: newCache(cfg.CacheSize)})
 }
 
