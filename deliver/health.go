@@ -97,6 +97,7 @@ func (h *health) recordErrorLocked(a Answer, now time.Time) {
 func (h *health) setLastErrorLocked(a Answer) {
 	h.lastError = a.Text
 	h.lastFailure = cmp.Or(a.Failure, condition.Failure{Detail: a.Text})
+	h.lastFailure.Tenant = a.Tenant
 	if a.isFailure() {
 		return
 	}

@@ -124,4 +124,6 @@ type Answer struct {
 	Conflict   bool              // the rejection may be due to other samples of the series, as from another writer
 	Partial    bool              // has no effect; see Stored
 	Size       int               // bytes of the request before compression; 0: unknown
+	Tenant     string            // of the request, as users name it; empty: its data has none of its own
+	IsMetadata bool              // the request has no items, so its result says nothing about the tenant
 }

@@ -98,6 +98,7 @@ func (s Status) Plus(o Status) Status {
 	s.WaitsFor = cmp.Or(s.WaitsFor, o.WaitsFor)
 	s.Via = cmp.Or(s.Via, o.Via)
 	s.DiskFault = cmp.Or(s.DiskFault, o.DiskFault)
+	s.FailingTenants = s.FailingTenants.Plus(o.FailingTenants)
 
 	for _, c := range o.Rejections {
 		s.Rejections = s.Rejections.With(c, rejectionPause)

@@ -2,9 +2,13 @@ package otel
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	"go.opentelemetry.io/collector/client"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -78,6 +82,30 @@ func (o Origin) RestoreForExporter(ctx context.Context, attributes map[string]st
 	s := o.decode()
 	s.defaults = attributes
 	return client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(s.Headers), Auth: s})
+}
+
+// tenantKey matches the headers and attributes whose values name a tenant, and are no secrets.
+var tenantKey = regexp.MustCompile(`(?i)(org|tenant|account|project)[-_.]?(id|name)?$`)
+
+// NameTenant returns a name that may be shown to users: the value of a header or attribute such as
+// X-Scope-OrgID, or else a hash. It is empty for the empty Origin.
+func (o Origin) NameTenant() string {
+	if o == "" {
+		return ""
+	}
+
+	s := o.decode()
+	for _, key := range slices.Sorted(maps.Keys(s.Headers)) {
+		if tenantKey.MatchString(key) {
+			return strings.Join(s.Headers[key], ",")
+		}
+	}
+	for _, key := range s.GetAttributeNames() {
+		if name, _ := s.Attributes[key].(string); name != "" && tenantKey.MatchString(key) {
+			return name
+		}
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(o)))
 }
 
 func (o Origin) decode() (s senderInfo) {

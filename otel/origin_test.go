@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"regexp"
 	"slices"
 	"testing"
 
@@ -59,4 +60,18 @@ func TestUnauthenticatedOriginHasNoAttributes(t *testing.T) {
 	if auth == nil || auth.GetAttribute("username") != nil {
 		t.Errorf("the authentication data is %v; want it to be empty", auth)
 	}
+}
+
+func TestNameOfATenantHasNoSecret(t *testing.T) {
+	f := func(o Origin, want string) {
+		t.Helper()
+		if got := o.NameTenant(); !regexp.MustCompile("^" + want + "$").MatchString(got) {
+			t.Errorf("%s: got %q; want %s", o, got, want)
+		}
+	}
+
+	f("", "")
+	f(`{"headers":{"Authorization":["hush"],"X-Scope-OrgID":["shop"]}}`, "shop")
+	f(`{"attributes":{"tenant":"shop"}}`, "shop")
+	f(`{"headers":{"X-Tenant-Token":["hush"]}}`, "[0-9a-f]{16}")
 }

@@ -58,6 +58,7 @@ type sharedState struct {
 	log         *slog.Logger
 	quota       *Quota
 	limiter     deliver.Limiter
+	failures    *failureTracker
 	protocol    Protocol
 	settings    atomic.Pointer[Settings]
 
@@ -78,6 +79,7 @@ func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoin
 	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}
 	e.log = e.cfg.Log
 	e.salt = rand.Text()
+	e.failures = newFailureTracker()
 	e.accountChanged = make(chan struct{}, 1)
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
 	e.settings.Store(&s)
@@ -279,6 +281,7 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 		wg.Go(func() { qs.serve(ctx) })
 	}
 	for backoff.Sleep(ctx, status.PointEvery) {
+		e.failures.expire(time.Now())
 		for _, qs := range e.listSets() {
 			qs.removeIdleState(time.Now())
 		}

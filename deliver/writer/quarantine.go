@@ -118,6 +118,9 @@ func (qs *queueSet) postQuarantined(ctx context.Context, recs []queue.Record, tr
 	a := deliver.Answer{Outcome: deliver.Barred}
 	if !qs.quarantine.isPaused(tenant) {
 		a = qs.protocol.Signal.Post(ctx, recs, try)
+		if a.Outcome == deliver.Taken || isTenantRejection(a) { // any other failure may be that of the record
+			qs.failures.record(a, time.Now())
+		}
 
 		isDivisible := recs[0].Items > 1
 		mayExceedBurst := a.Throttled && a.Size > largeItem

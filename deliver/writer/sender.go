@@ -36,6 +36,7 @@ func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.
 	if ctx.Err() != nil {
 		return a
 	}
+	s.set.failures.record(a, time.Now())
 
 	isOfEndpoint := s.queue.tenantHash == "" && s.queue.role != seriesRole && a.Limited == 0
 	switch {

@@ -27,6 +27,10 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 		}
 	}
 
+	if s.Backlog+s.Apart > 0 {
+		s.FailingTenants = e.failures.summarise(now)
+	}
+
 	s.URL = e.settings.Load().Place.Redacted()
 	s.HandedOver = e.handedOver.Load()
 	return s

@@ -42,6 +42,7 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	e.countResult(r, reply, v)
 
 	a := reply.Answer(v.Outcome, v.Blame)
+	a.Tenant = r.tenant
 	a.Code = cmp.Or(v.reason, a.Code)
 	a.Size = r.raw
 	if a.Throttled {

@@ -47,6 +47,9 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 				if _, err := fx.Health(); condition.FromError(err).Code != condition.WriterBlocked {
 					t.Errorf("%v lacks its code", err)
 				}
+				if failing := fx.Status()[0].FailingTenants; failing.Has("a") != (rejected == "a") || failing.Has("b") {
+					t.Errorf("the failing tenants are %+v", failing)
+				}
 				fx.SetFault(nil)
 				step(10 * time.Minute)
 				fx.close()

@@ -37,7 +37,6 @@ type endpoint struct {
 	listMetadata func() map[string][]telemetry.Metadata // by tenant; "": none
 
 	tenants         *tenantCounters
-	failures        *failureTracker
 	replicas        replicaDetector
 	births          *writer.BirthLog
 	rejectionLogged syncs.AtomicTime
@@ -72,7 +71,6 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 	e := &endpoint{
 		Endpoint:    shared,
 		key:         c.toPlace().Key(),
-		failures:    newFailureTracker(),
 		dataPending: make(chan struct{}, 1),
 		commitNow:   make(chan struct{}, 1),
 		commitToken: make(chan struct{}, 1),

@@ -85,6 +85,8 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 		outcome, blame = deliver.Stored, deliver.OfValue
 	}
 	a := resp.Answer(outcome, blame)
+	a.Tenant = r.tenant
+	a.IsMetadata = r.Samples+r.Histograms == 0
 	if r.Kind == wire.KindMetadata1 {
 		a.Tries = 3 // metadata is resent periodically
 	}
@@ -117,9 +119,6 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 		e.metrics.countRetried(r.Counts)
 	}
 
-	if r.Samples+r.Histograms > 0 && ctx.Err() == nil {
-		e.failures.record(r.tenant, a, time.Now())
-	}
 	if r.tenant != "" {
 		e.tenants.countResponse(r.tenant, a, r.Samples+r.Histograms, rejected.Samples+rejected.Histograms)
 	}

@@ -23,9 +23,6 @@ func (w *Writer) Status() []Status {
 		s.Unit = "" // an empty unit means samples
 		s.Lanes = e.laneCount()
 		e.addTenantStatus(&s.Endpoint, now)
-		if s.Backlog+s.Apart > 0 {
-			s.FailingTenants = e.failures.summarise(now)
-		}
 	}
 	return list
 }

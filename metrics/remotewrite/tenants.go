@@ -65,7 +65,6 @@ func (e *endpoint) expireTenants(now time.Time) {
 	e.mu.Unlock()
 
 	e.tenants.expire(now)
-	e.failures.expire(now)
 }
 
 // hasTenantsLocked reports whether a series has a tenant. The caller must hold the read locks of st.

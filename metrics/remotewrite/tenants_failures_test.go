@@ -31,7 +31,7 @@ func TestFailingTenantsAreReportedWhileOthersAreDelivered(t *testing.T) {
 			run(8)
 
 			f := g.Status()[0].FailingTenants
-			if f == nil || f.Count != 4 || len(f.First) != 3 || f.Since.Sub(start) > 6*time.Second {
+			if f == nil || f.Count != 4 || len(f.First) != 4 || f.Since.Sub(start) > 6*time.Second {
 				t.Fatalf("%d: the failing tenants are %+v", code, f)
 			}
 			if first := f.First[0]; first.Name != "a" || !strings.Contains(first.Err, fmt.Sprint(code)) {

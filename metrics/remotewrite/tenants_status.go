@@ -250,3 +250,10 @@ func (c tenantCollector) Collect(ch chan<- prometheus.Metric) {
 		collect(tenantLag, prometheus.GaugeValue, t.Lag.Seconds())
 	}
 }
+
+// endProblem ends a problem before problemTTL has passed.
+func (c *tenantCounters) endProblem(reason string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.problems, reason)
+}

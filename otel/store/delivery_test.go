@@ -238,6 +238,19 @@ func TestRejectedTenantKeepsItsDataAndDoesNotBlockOthers(t *testing.T) {
 	f(deliver.Barred, time.Hour)
 }
 
+func TestStatusNamesAFailingTenant(t *testing.T) {
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(tenant string, _ []string) bool { return tenant == "a" }, func(g *storeFixture) {
+		for _, name := range numberNames("", 5) {
+			g.sendSpans(withTenant(g.t.Context(), "a"), name)
+			g.sendSpans(withTenant(g.t.Context(), "b"), name)
+			time.Sleep(2 * time.Second)
+		}
+		if failing := g.Status()[0].FailingTenants; !failing.Has("a") || failing.Count != 1 {
+			g.t.Errorf("the failing tenants are %+v", failing)
+		}
+	})
+}
+
 func TestExpiredTokensDoNotBlockNewOnes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates a hundred queues for ten minutes")

@@ -235,6 +235,7 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 
 	r := q.shared.next.Post(q.restoreOrigin(ctx, e.origin), e.Request)
 	r.Size = len(e.Body)
+	r.Tenant = e.origin.NameTenant()
 	if r.Outcome != deliver.Taken {
 		return q.handleFailure(recs, r)
 	}

@@ -18,6 +18,7 @@ func (s *Store) Status() []deliver.Status { return []deliver.Status{s.sumStatus(
 func (s *Store) sumStatus(now time.Time) deliver.Status {
 	sum := s.primary.loadStatus(now)
 	totals := s.counters.counter.Totals()
+	parts := []deliver.Status{sum}
 
 	for _, q := range s.listQueues() {
 		if q == s.primary {
@@ -34,6 +35,15 @@ func (s *Store) sumStatus(now time.Time) deliver.Status {
 			other.FailingSince = time.Time{}
 		}
 		sum = sum.Plus(other)
+		parts = append(parts, other)
+	}
+
+	// The failing tenants of one signal must not hide the outage of another.
+	for _, part := range parts {
+		isFailing := !part.FailingSince.IsZero() && !part.Refused && part.Backlog > 0
+		if isFailing && part.FailingTenants == nil && !sum.FailingTenants.Has(part.Failure.Tenant) {
+			sum.FailingTenants = nil
+		}
 	}
 
 	sum.Signals = s.countSignals()

@@ -168,7 +168,7 @@ type Endpoint struct {
 	TenantCount int      `json:"tenantCount,omitempty"` // including those that are not listed
 	TenantErr   string   `json:"tenantError,omitempty"` // why the samples of some tenant are not queued
 
-	FailingTenants *FailingTenants `json:"failingTenants,omitempty"` // nil if no tenant fails, or all do
+	FailingTenants *FailingTenants `json:"failingTenants,omitempty"` // nil if no tenant fails, or all fail alike
 
 	// WaitingTenants has the last error, or "", of each tenant with a backlog in a queue of its own.
 	WaitingTenants map[string]string `json:"-"`
