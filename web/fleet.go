@@ -84,14 +84,14 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 		get("node", func(*http.Request) (any, error) { return s.cfg.Fleet.Node(), nil })
 		get("coverage", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()).Coverage, nil })
 		get("events", func(r *http.Request) (any, error) { return s.cfg.Fleet.Events(r.Context()), nil })
-		get("targets", s.fleetTargets)
-		get("owner", s.fleetOwner)
+		get("targets", s.withCheckedFilters(s.fleetTargets))
+		get("owner", s.withCheckedFilters(s.fleetOwner))
 		get("target", withTargetParams(s.cfg.Fleet.Detail))
-		get("logs", s.fleetLogs)
+		get("logs", s.withCheckedFilters(s.fleetLogs))
 
 		if accounts, ok := s.cfg.Fleet.(ui.Accounts); ok {
-			get("balance", func(r *http.Request) (any, error) { return s.fleetBalances(r, accounts) })
-			get("volume", func(r *http.Request) (any, error) { return s.fleetVolume(r, accounts) })
+			get("balance", s.withCheckedFilters(func(r *http.Request) (any, error) { return s.fleetBalances(r, accounts) }))
+			get("volume", s.withCheckedFilters(func(r *http.Request) (any, error) { return s.fleetVolume(r, accounts) }))
 		}
 
 		if reporter, ok := s.cfg.Fleet.(ui.SignalReporter); ok {
@@ -221,14 +221,6 @@ func (s *Server) fleetLogs(r *http.Request) (any, error) {
 	return s.cfg.Fleet.Logs(r.Context(), q)
 }
 
-// checkComponent rejects an ID that this node does not have. An empty one selects all components.
-func (s *Server) checkComponent(id string) error {
-	if _, ok := s.cfg.Pipeline.Component(id); !ok && id != "" {
-		return fmt.Errorf("there is no component %q; divvy fleet top lists the components that pass data", id)
-	}
-	return nil
-}
-
 func (s *Server) fleetBalances(r *http.Request, accounts ui.Accounts) (any, error) {
 	window, err := time.ParseDuration(cmp.Or(r.FormValue("window"), "1m"))
 	if err != nil {
@@ -236,19 +228,12 @@ func (s *Server) fleetBalances(r *http.Request, accounts ui.Accounts) (any, erro
 	}
 
 	q := accounting.Query{Component: r.FormValue("component"), Window: window}
-	balances := accounts.Balances(r.Context(), q)
-	if len(balances.Components) > 0 || s.checkComponent(q.Component) == nil {
-		return balances, nil
-	}
-	return nil, s.checkComponent(q.Component)
+	return accounts.Balances(r.Context(), q), nil
 }
 
 func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error) {
 	q := volume.Query{By: r.FormValue("by"), Selector: r.FormValue("l"), Component: r.FormValue("component")}
 	if err := parseIntParams(r.Form, map[string]*int{"limit": &q.Limit}); err != nil {
-		return nil, err
-	}
-	if err := s.checkComponent(q.Component); err != nil {
 		return nil, err
 	}
 
@@ -270,7 +255,7 @@ func (s *Server) fleetSurvey(r *http.Request, fleet surveyor) (any, error) {
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxSurveyQueryBytes)).Decode(&q); err != nil {
 		return nil, fmt.Errorf("read the query: %w", err)
 	}
-	if err := s.checkComponent(q.Component); err != nil {
+	if err := s.checkComponent(r.Context(), q.Component); err != nil {
 		return nil, err
 	}
 

@@ -82,6 +82,13 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	f("targets?limit=x", 400, `limit "x" is not a number`)
 	f("targets?l={job", 400, "closing brace")
 	f("targets?sort=age", 400, `sort "age"`)
+	f("targets?owner=me", 200, `"matched":2`)
+	f("targets?owner=mee", 400, `there is no node "mee"; did you mean "me"?`)
+	f("logs?node=elsewhere", 400, `there is no node "elsewhere"; the cluster has me`)
+	f("targets?component=x", 200, `"matched":2`)
+	for _, route := range []string{"targets", "owner", "logs", "balance", "volume"} {
+		f(route+"?component=xx", 400, `there is no component "xx"; did you mean "x"?`)
+	}
 	f("owner", 400, "name a target")
 	f("owner?url=http://h:1/metrics", 200, `"matched":1`)
 	f("owner?url=http://h:3/metrics", 200, `"dropped":{"count":1,`)

@@ -37,6 +37,7 @@ func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) 
 		return
 	}
 	if err != nil {
+		err = cmp.Or(s.checkComponent(r.Context(), req.Component), err)
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
