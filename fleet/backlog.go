@@ -21,8 +21,8 @@ type Backlog struct {
 
 	Component string `json:"component"`
 	Endpoint  string `json:"endpoint"` // its name
-	URL       string `json:"url"`
-	Unit      string `json:"unit"` // of Items, in the plural
+	URL       string `json:"url"`      // empty: not known
+	Unit      string `json:"unit"`     // of Items, in the plural
 
 	// SignalUnit is more precise than Unit, if all OpenTelemetry items are known to have one signal.
 	SignalUnit string `json:"signalUnit,omitempty"`
@@ -224,7 +224,22 @@ func mergePeerReports(nodes []Node, listReports func(*Node) []Backlog) (list []B
 			}
 		}
 	}
+
+	for i := range list {
+		if hasOtherURL(nodes, list[i]) {
+			list[i].URL = ""
+		}
+	}
 	return list
+}
+
+// hasOtherURL reports whether the endpoint of a peer's backlog has another URL on some node. A report has the URL
+// of the node that makes it, so that of the backlog is then not known.
+func hasOtherURL(nodes []Node, b Backlog) bool {
+	differs := func(e status.Endpoint) bool {
+		return e.Component == b.Component && e.Name == b.Endpoint && e.URL != b.URL
+	}
+	return slices.ContainsFunc(nodes, func(n Node) bool { return slices.ContainsFunc(n.Queues, differs) })
 }
 
 // listPeerReports returns the backlogs of peers that the endpoints list in a state, lost or stranded.
@@ -248,7 +263,8 @@ func listPeerReports(queues []status.Endpoint, state BacklogState) (list []Backl
 func describeLastReports(backlogs ...Backlog) string {
 	var parts []string
 	for _, b := range backlogs {
-		parts = append(parts, fmt.Sprintf("%s for %s (%s) at %s", b.FormatItems(), b.URL, b.Component, humanize.TimeInUTC(b.Seen)))
+		receiver := cmp.Or(b.URL, "the endpoint "+b.Endpoint)
+		parts = append(parts, fmt.Sprintf("%s for %s (%s) at %s", b.FormatItems(), receiver, b.Component, humanize.TimeInUTC(b.Seen)))
 	}
 	return fmt.Sprintf("node %s last reported a backlog of %s", backlogs[0].Node, strings.Join(parts, ", and of "))
 }
@@ -282,12 +298,13 @@ func newLostBacklogProblem(backlogs []Backlog) Problem {
 }
 
 // newStrandedProblem returns the problem of an absent node with backlogs. It has the code of the
-// node's death, which it may outlast.
+// node's death, which it may outlast, but the node may also have stopped normally.
 func newStrandedProblem(backlogs []Backlog) Problem {
 	first := backlogs[0]
 	p := newAbsenceProblem(condition.NodeGone, first.Node, first.Seen)
 	p.Severity = SeverityDelayed
 	p.About = AboutDelivery
+	p.Runbook = runbookStranded
 	p.Text = describeLastReports(backlogs...) + "; it is stranded until the node returns with its disk"
 	p.Cause = "the backlogs of the node are stranded"
 	if len(backlogs) == 1 {

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -147,4 +148,23 @@ func TestBacklogNamesItsOnlySignal(t *testing.T) {
 	mixed := status.AddBacklog(points, status.Backlog{Node: "b", Items: 2, SignalUnit: "spans"})
 	f(status.Endpoint{Stranded: points, Signals: counts(0)}, "1 data point")
 	f(status.Endpoint{Held: mixed}, "3 items")
+}
+
+func TestStrandedBacklogHasNoURLOfAnotherNode(t *testing.T) {
+	f := func(secondURL, want string) {
+		t.Helper()
+		s := Status{At: time.Now()}
+		for _, url := range []string{"U", secondURL} {
+			stranded := []status.Backlog{{Node: "gone", Items: 5, Seen: s.At}}
+			s.Nodes = append(s.Nodes, Node{Queues: []status.Endpoint{{Component: "w", Name: "main", URL: url, Stranded: stranded}}})
+		}
+
+		s.Judge()
+		if len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Text, want) || s.Problems[0].Runbook != runbookStranded {
+			t.Errorf("got %+v; want %q", s.Problems, want)
+		}
+	}
+
+	f("U", "5 samples for U (w)")
+	f("V", "5 samples for the endpoint main (w)")
 }

@@ -19,6 +19,9 @@ func listDeliveryProblems(n *Node, now time.Time) (list []NodeProblem) {
 		if code := classifyDelivery(e, now); code != "" {
 			list = append(list, newDeliveryProblem(code, e, now))
 		}
+		if e.Refused && e.FailingTenants != nil { // the rejection of one tenant does not explain the others
+			list = append(list, newDeliveryProblem(condition.TenantsFailing, e, now))
+		}
 	}
 	return list
 }
@@ -88,6 +91,8 @@ func newDeliveryProblem(code condition.Code, e status.Endpoint, now time.Time) N
 		p.Cause = describeFailure(failure)
 		if code == condition.ReceiverRejects {
 			p.Reason = condition.FindReason(failure.Detail)
+		} else {
+			p.Cause += describeLatestTenant(e)
 		}
 	case condition.TenantsFailing:
 		p.Count = e.FailingTenants.Count
@@ -150,7 +155,11 @@ func describeDelivery(p Problem, e status.Endpoint, now time.Time) string {
 	beforeErr := ": "
 	switch p.Code {
 	case condition.TenantsFailing:
-		return fmt.Sprintf("%s delivers only in part to %s since %s: %s", e.Component, e.URL, since, DescribeFailingTenants(e.FailingTenants))
+		state := "delivers only in part"
+		if e.FailingTenants.AreAll {
+			state = "cannot deliver"
+		}
+		return fmt.Sprintf("%s %s to %s since %s: %s", e.Component, state, e.URL, since, DescribeFailingTenants(e.FailingTenants))
 	case condition.QueueRelayed:
 		text = e.Component + " delivers"
 		if e.Delay() > maxLag {
@@ -165,6 +174,7 @@ func describeDelivery(p Problem, e status.Endpoint, now time.Time) string {
 		beforeErr = "; last error: "
 	case condition.ReceiverFailing:
 		text = fmt.Sprintf("%s cannot deliver to %s since %s", e.Component, e.URL, since)
+		e.Err += describeLatestTenant(e)
 	case condition.ItemsFailing:
 		text = fmt.Sprintf("%s failing %s to %s; they wait in a side queue, and all other %s are current",
 			behind, NameRejected(e), e.URL, e.Units())

@@ -15,6 +15,8 @@
 // effect is listed only with its cause, so a failing receiver is one problem although it delays the
 // queues of several nodes. Restarts and rollouts have grace periods (planned.go, deadends.go).
 //
+// Invariant: a fleet is well only if all its nodes, targets and endpoints were examined (assessment.go).
+//
 // Invariant: a problem has one cause, however many nodes it affects.
 //
 // Invariant: problems do not change a component's health, so that a bad sender or a database outage

@@ -45,6 +45,10 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 	hosts := map[[3]string][]string{}
 	for i := range nodes {
 		for _, g := range listDownGroups(&nodes[i]) {
+			if isSetAside(g, nodes) {
+				continue
+			}
+
 			reason := condition.FindReason(g.Err)
 			key := [3]string{g.Job, g.App, reason}
 
@@ -75,6 +79,16 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 	}
 	slices.SortFunc(list, compareSubjects)
 	return list
+}
+
+// isSetAside reports whether the targets of g are down because they are set aside, which is a problem of its
+// own. Both texts then end with the same error.
+func isSetAside(g DownGroup, nodes []Node) bool {
+	_, cause, _ := strings.CutLast(g.Err, ": ")
+	hasSameCause := func(c condition.Condition) bool {
+		return c.Code == condition.TargetSetAside && strings.HasSuffix(c.Detail, ": "+cause)
+	}
+	return slices.ContainsFunc(nodes, func(n Node) bool { return slices.ContainsFunc(n.Conditions, hasSameCause) })
 }
 
 // describeDownShare returns a phrase such as "2 of 5 targets down in job db". total is 0 if it is not known.

@@ -79,7 +79,8 @@ func (ff fleetFinding) hasCause(f accounting.Finding) bool {
 	isSameSource := ff.Component == f.Component && ff.Step == f.Step && ff.Endpoint == f.Endpoint
 	isSameKind := ff.Kind == f.Kind && ff.Unit == f.Unit && ff.Status == f.Status
 	isSameReason := f.Kind != accounting.Discards || ff.Reason == f.Reason
-	return isSameSource && isSameKind && isSameReason && condition.IsSameReason(ff.Cause, f.Cause)
+	isSameOwner := ff.Tenant == f.Tenant && ff.Job == f.Job && ff.App == f.App
+	return isSameSource && isSameOwner && isSameKind && isSameReason && condition.IsSameReason(ff.Cause, f.Cause)
 }
 
 // overrideSeverity returns the severity of the finding if it differs from that of its rule, or "".
@@ -88,7 +89,11 @@ func (ff fleetFinding) overrideSeverity() Severity {
 	switch {
 	case ff.Kind == accounting.HasErrors && ff.Unit == accounting.Scrapes: // the metrics of a failed query are missing
 		return SeverityLost
-	case ff.Kind == accounting.DropsAll && keepsSome, ff.IsSendersError():
+	case ff.IsExplicit && ff.Count < ff.Total: // as with the rules that divvy fleet volume proposes
+		return SeverityNote
+	case ff.Kind == accounting.DropsAll && keepsSome:
+		return SeverityWarning
+	case ff.IsSendersError() && ff.Unit == accounting.Requests: // in contrast, nobody repeats the invalid items of a request
 		return SeverityWarning
 	}
 	return ""
@@ -149,6 +154,9 @@ func (ff fleetFinding) prefixReason(fate string) string {
 func identifyFinding(f accounting.Finding) Problem {
 	p := Problem{Code: condition.Code(f.Kind), Component: f.Component, Endpoint: cmp.Or(f.Endpoint, f.Step), Status: f.Status}
 	p.Reason = f.Cause
+	p.Tenant = f.Tenant
+	p.Job = f.Job
+	p.App = f.App
 
 	// A receiver may reject some requests at one time and all at another, which is the same problem.
 	if f.Kind == accounting.Discards && f.Status != 0 {
@@ -163,9 +171,20 @@ func (ff fleetFinding) newProblem() Problem {
 	p.Severity = ff.overrideSeverity()
 	p.Since = ff.Since
 	p.Nodes = NewNodeSet(ff.nodes...)
-	p.Text = humanize.List(ff.nodes) + ": " + addExample(describeFinding(ff.Finding), ff.Example) + ff.describeEnd()
-	p.Cause = addExample(ff.describeCause(), ff.Example)
+	p.Text = humanize.List(ff.nodes) + ": " + ff.addSubjects(describeFinding(ff.Finding)) + ff.describeEnd()
+	p.Cause = ff.addSubjects(ff.describeCause())
 	return ApplyRule(p)
+}
+
+// addSubjects returns text with the job, the tenant and the example of the finding, as far as it has them.
+func (ff fleetFinding) addSubjects(text string) string {
+	if ff.Job != "" {
+		text += fmt.Sprintf(", in job %.100s", ff.Job)
+	}
+	if ff.App != "" {
+		text += fmt.Sprintf(" (%.100s)", ff.App)
+	}
+	return addExample(addTenant(text, ff.Tenant), ff.Example)
 }
 
 // sumFindings adds up the findings of all nodes by cause.
@@ -263,8 +282,8 @@ func (ff fleetFinding) addLossTo(p Problem) Problem {
 		p.Cause += "; " + ff.describeCause()
 	}
 
-	p.Text = addExample(p.Text, ff.Example)
-	p.Cause = addExample(p.Cause, ff.Example)
+	p.Text = ff.addSubjects(p.Text)
+	p.Cause = ff.addSubjects(p.Cause)
 	p.Since = ChooseEarlier(p.Since, ff.Since)
 	p.Nodes = NewNodeSet(append(p.Nodes.Names(), ff.nodes...)...)
 	return p

@@ -32,3 +32,35 @@ func TestLossComesFirstAndEachCauseOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestSeverityOfAFindingDependsOnWhatIsLost(t *testing.T) {
+	f := func(finding accounting.Finding, want Severity) {
+		t.Helper()
+		finding.Reloaded = time.Now().Add(-time.Minute)
+		s := Status{At: time.Now(), Nodes: []Node{{Findings: []accounting.Finding{finding}}}}
+		if list := listProblems(&s); len(list) != 1 || list[0].Severity != want {
+			t.Errorf("got %q; want %s", formatRows(list), want)
+		}
+	}
+
+	f(accounting.Finding{Kind: accounting.Fails, Unit: accounting.Spans, Status: accounting.InvalidInput}, SeverityLost)
+	f(accounting.Finding{Kind: accounting.Fails, Unit: accounting.Requests, Status: accounting.InvalidInput}, SeverityWarning)
+
+	drop := accounting.Finding{Kind: accounting.DropsAll, Unit: accounting.Samples, Count: 999, Total: 1000}
+	f(drop, SeverityLost)
+	drop.IsExplicit = true
+	f(drop, SeverityNote)
+	drop.Count = drop.Total
+	f(drop, SeverityLost)
+}
+
+func TestGrowthOfEachJobIsAProblem(t *testing.T) {
+	grow := func(job, app string) Node {
+		return Node{Findings: []accounting.Finding{{Kind: accounting.Grows, Reason: "grown", Job: job, App: app}}}
+	}
+
+	got := formatRows(judgeNodes(grow("pods", "shop"), grow("pods", "bank"), grow("pods", "shop")).Problems)
+	if want := "warning [b] grown, in job pods (bank); warning [a c] grown, in job pods (shop)"; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 )
 
-// maxAlike is the number of rows for the problems that differ only in their jobs or endpoints.
+// maxAlike is the number of rows for the problems that differ only in their tenants, jobs or endpoints.
 const maxAlike = 3
 
 // FoldProblems shortens a sorted list for display. Of many problems with one cause it keeps the first,
@@ -45,7 +45,7 @@ func (p Problem) addAlike(others []Problem) Problem {
 	var subjects []string
 	nodes := p.Nodes.Names()
 	for _, other := range others {
-		subjects = append(subjects, fmt.Sprintf("%.100s", cmp.Or(other.App, other.Job, other.Endpoint, "others")))
+		subjects = append(subjects, fmt.Sprintf("%.100s", cmp.Or(other.Tenant, other.App, other.Job, other.Endpoint, "others")))
 		nodes = append(nodes, other.Nodes.Names()...)
 	}
 

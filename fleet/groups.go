@@ -179,6 +179,8 @@ func (g *problemGroup) merge(now time.Time) Problem {
 	p.Count = g.countAffected()
 
 	switch {
+	case p.Code == condition.TenantsFailing:
+		return g.mergeTenants(p, now)
 	case p.About == AboutDelivery:
 		return restateOutage(p, g.best.node.Queues, now)
 	case len(g.listByEndpoint()) > 1:
@@ -194,11 +196,7 @@ func (g *problemGroup) countAffected() (count int) {
 	}
 
 	for _, m := range g.members {
-		if m.Code == condition.TenantsFailing { // most tenants have series on every node
-			count = max(count, m.Count)
-		} else {
-			count += m.Count
-		}
+		count += m.Count
 	}
 	return count
 }

@@ -148,3 +148,13 @@ func TestDeathExplainsMissingPeers(t *testing.T) {
 		t.Errorf("without a death: got %+v", got)
 	}
 }
+
+func TestTargetThatIsSetAsideIsOneProblem(t *testing.T) {
+	n := newFaultyNode(condition.TargetSetAside, "the target T is set aside: it is fatal", "T")
+	n.Down = []DownGroup{{Job: "j", Err: "set aside until 12:00:00 UTC: it is fatal", Count: 1}, {Job: "j", Err: "dial: refused", Count: 1}}
+
+	const want = "warning [a] 1 target down in job j: dial: refused; warning [a] the target T is set aside: it is fatal"
+	if got := formatRows(judgeNodes(n).Problems); got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}

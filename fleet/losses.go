@@ -183,7 +183,7 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 	return list
 }
 
-// splitByRejection returns a finding for each reason that the receiver has given for the losses in sum.
+// splitByRejection returns a finding for each tenant and each reason that the receiver has given for the losses in sum.
 func splitByRejection(sum accounting.Finding, all condition.Causes, now time.Time) (list []accounting.Finding) {
 	if len(all) == 0 {
 		return []accounting.Finding{sum}
@@ -200,6 +200,7 @@ func splitByRejection(sum accounting.Finding, all condition.Causes, now time.Tim
 		f.Response = formatResponse(c.Failure)
 		f.Example = c.Example
 		f.Cause = c.Reason
+		f.Tenant = c.Tenant
 
 		if len(all) > 1 {
 			f.Count = min(c.Count, sum.Count) // each response stands for at least one item

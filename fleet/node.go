@@ -129,7 +129,8 @@ type Event struct {
 	Date  time.Time `json:"date,omitzero"`  // effective time of the change of owners
 	Busy  string    `json:"busy,omitempty"` // for the kind balanced: the overloaded node, if known
 
-	Problem string `json:"problem,omitempty"` // equal for the start and the end of a problem
+	Problem  string `json:"problem,omitempty"`  // equal for the start and the end of a problem
+	Instance string `json:"instance,omitempty"` // for the kind died: the process, as in Node
 
 	IsPartial bool `json:"partial,omitempty"` // Moved counts only the targets that Seen has given to Node or taken from it
 }

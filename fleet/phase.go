@@ -119,7 +119,7 @@ func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 	case dead:
 		isKnown := before != nil || !p.From.IsZero()
 		if was != dead && isKnown {
-			add(EventDied, p.findDeathTime(now), p.DownAt)
+			events = append(events, Event{At: p.findDeathTime(now), Node: p.Name, Kind: EventDied, Date: p.DownAt, Instance: p.Instance})
 		}
 	}
 	return events

@@ -20,12 +20,13 @@ type Problem struct {
 	Nodes    NodeSet   `json:"nodes,omitzero"` // the affected nodes; empty if it concerns none in particular
 	Runbook  string    `json:"runbook"`        // a section of the manual, such as "runbooks#divvybackloggrowing"
 
-	// Code, Component, Job, App, Endpoint, Status and Reason identify a problem, also across restarts.
+	// Code, Component, Job, App, Tenant, Endpoint, Status and Reason identify a problem, also across restarts.
 	Code     condition.Code `json:"code,omitempty"`     // empty in a baseline from before 0.5.0
 	Endpoint string         `json:"endpoint,omitempty"` // the receiver, path, object or absent node; empty: none or several
 	Status   int            `json:"status,omitempty"`   // of the receiver's response
 	Job      string         `json:"job,omitempty"`      // of the affected targets
 	App      string         `json:"app,omitempty"`      // see Job.App
+	Tenant   string         `json:"tenant,omitempty"`   // whose items are rejected
 	Reason   string         `json:"reason,omitempty"`   // the error without names and numbers; empty: the other fields suffice
 	Count    int            `json:"count,omitempty"`    // of the affected targets, logs, objects or tenants
 }

@@ -91,7 +91,7 @@ var rules = map[condition.Code]rule{
 	condition.QueueRelayed:    {SeverityWarning, AboutDelivery, bySignal, nil},
 	condition.QueueAbandoned:  {SeverityDelayed, AboutDelivery, runbookAbandoned, nil},
 	condition.WriterBlocked:   {SeverityWarning, AboutComponent, runbookUnhealthy, queueFaults},
-	condition.BacklogLost:     {SeverityLost, AboutDelivery, runbookDeadNode, nil},
+	condition.BacklogLost:     {SeverityLost, AboutDelivery, runbookStranded, nil},
 	condition.BacklogRejected: {SeverityWarning, AboutComponent, runbookBacklogRejected, nil},
 	codeDiscards:              {SeverityLost, AboutDelivery, bySignal, queueFaults},
 

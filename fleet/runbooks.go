@@ -29,6 +29,7 @@ const (
 	runbookSetAside         = "runbooks#a-target-is-set-aside"
 	runbookCrashLoop        = "runbooks#a-node-keeps-crashing"
 	runbookSlotsMissed      = "runbooks#divvyslotsmissed"
+	runbookStranded         = "runbooks#a-backlog-is-stranded"
 	runbookStopped          = "runbooks#a-reload-has-stopped-a-pipeline"
 	runbookStorageDamaged   = "runbooks#stored-data-is-damaged"
 	runbookBacklogRejected  = "runbooks#a-peer-rejects-a-backlog"

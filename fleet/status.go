@@ -19,13 +19,15 @@ type Status struct {
 	Loans   []Loan    `json:"loans,omitempty"` // the loans in effect
 	Quorum  Quorum    `json:"quorum"`
 
+	Assessment // set by Judge
+
 	Locality        owner.Locality `json:"locality,omitzero"` // the locality in effect
 	SharesDiscovery bool           `json:"sharesDiscovery,omitempty"`
 
 	Coverage []Coverage `json:"coverage"` // by component
 	Drift    []Drift    `json:"drift"`
 	Backlogs []Backlog  `json:"backlogs"` // stranded first
-	Verdict  []string   `json:"verdict"`  // the text of each problem, the worst first; empty if the fleet is healthy
+	Verdict  []string   `json:"verdict"`  // the text of each problem, the worst first
 	Problems []Problem  `json:"problems"` // the same problems as structured values
 
 	Notes       []string  `json:"notes,omitempty"`       // the text of each of NoteDetails
@@ -56,12 +58,13 @@ func NewStatus(env Env, nodes []Node, silent []Silent) Status {
 	return f
 }
 
-// Judge derives the backlogs, problems and notes of f from its other fields. It includes others, which
+// Judge derives the backlogs, problems, notes and assessment of f from its other fields. It includes others, which
 // the caller has found. It must be called only once.
 func (f *Status) Judge(others ...Problem) {
 	f.Backlogs = append(mergeBacklogs(f.Nodes), listAbandonedBacklogs(f.Nodes, f.At)...)
 	judgeLostNodes(f)
 	f.addToVerdict(listProblems(f, others...)...)
+	f.Assessment = f.Assess()
 }
 
 // A Loan is a ring token that a node holds in addition to the tokens derived from its name.
@@ -100,6 +103,7 @@ type Coverage struct {
 // A Fault describes the targets at one URL that are not scraped exactly once.
 type Fault struct {
 	URL    string            `json:"url"`
+	Job    string            `json:"job,omitempty"`    // of the first of these targets
 	Owners []string          `json:"owners"`           // nodes that scrape it; may be empty
 	Label  string            `json:"label,omitempty"`  // the label that differs between the nodes
 	Values map[string]string `json:"values,omitempty"` // values of that label by node

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -49,5 +50,57 @@ func TestFailingTenantsAreOneProblem(t *testing.T) {
 		if backlogs := mergeBacklogs(f.Nodes); len(backlogs) != 0 {
 			t.Errorf("%s: the backlogs are %+v", name, backlogs)
 		}
+	}
+}
+
+// newTenantFailures returns an endpoint on which the tenants fail with the status.
+func newTenantFailures(code int, tenants ...string) status.Endpoint {
+	var list []status.TenantFailure
+	for _, name := range tenants {
+		list = append(list, status.TenantFailure{Name: name, Failure: condition.Failure{Status: code}})
+	}
+	return status.Endpoint{Component: "w", URL: "U", FailingTenants: status.NewFailingTenants(list)}
+}
+
+func TestFailingTenantsOfAllNodesAreNamed(t *testing.T) {
+	f := func(want string, endpoints ...status.Endpoint) {
+		t.Helper()
+		var nodes []Node
+		for _, e := range endpoints {
+			nodes = append(nodes, Node{Queues: []status.Endpoint{e}})
+		}
+		if got := formatRows(judgeNodes(nodes...).Problems); got != want {
+			t.Errorf("got %q; want %q", got, want)
+		}
+	}
+
+	f(`delayed [a b c] 3 tenants fail: "bank" (HTTP 429), "mail", "shop" (HTTP 401); others are delivered`,
+		newTenantFailures(401, "shop"), newTenantFailures(429, "bank"), newTenantFailures(401, "mail", "shop"))
+
+	failing := time.Now().Add(-time.Minute)
+	rejecting := newTenantFailures(401, "shop")
+	rejecting.FailingSince = failing
+	rejecting.Refused = true
+	rejecting.Failure.Status = 400
+	f(`lost [a] the receiver answered HTTP 400; delayed [a] 1 tenant fails: "shop" (HTTP 401); others are delivered`, rejecting)
+
+	only := func(code int) status.Endpoint {
+		return status.Endpoint{FailingSince: failing, Failure: condition.Failure{Status: code, Tenant: "shop"}}
+	}
+	f(`delayed [a] the receiver answered HTTP 401 (last for tenant "shop")`, only(401))
+	f(`delayed [a] the receiver answered HTTP 503`, only(503))
+}
+
+func TestEachRejectedTenantIsAProblem(t *testing.T) {
+	e := status.Endpoint{Dropped: map[string]int64{"http_400": 9}}
+	for _, tenant := range []string{"shop", "bank"} {
+		failure := condition.Failure{Status: 400, Detail: "limit", Tenant: tenant}
+		e.Rejections = e.Rejections.With(condition.Cause{Failure: failure, Subject: "http_400", Count: 1, Latest: time.Now()}, time.Hour)
+	}
+
+	problems := judgeNodes(Node{Queues: []status.Endpoint{e}}, Node{Queues: []status.Endpoint{e}}).Problems
+	const loss = "lost [a b] samples are lost: the receiver answered HTTP 400: limit "
+	if got := formatRows(problems); got != loss+`(tenant "bank"); `+loss+`(tenant "shop")` || problems[0].Tenant != "bank" {
+		t.Errorf("got %q", got)
 	}
 }

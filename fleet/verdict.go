@@ -30,6 +30,7 @@ func listProblems(f *Status, others ...Problem) []Problem {
 	absences := mergeBacklogProblems(listAbsenceProblems(f), f.Backlogs)
 	markLosses(absences, f.Backlogs)
 	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f), f)
+	absences = addCrashLoops(absences, f)
 
 	ofNodes, notes := describeGroups(groups, f)
 	ofNodes = append(addDeadEnds(addFindings(ofNodes, f), f), notes...)
@@ -66,12 +67,14 @@ func compareSubjects(a, b Problem) int {
 	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Cause, b.Cause))
 }
 
-// listCoverageProblems returns a problem for each component whose coverage has a lasting fault.
+// listCoverageProblems returns a problem for each component whose coverage has a lasting fault. While a
+// change is settling, only the targets that nobody scrapes are listed, as a note.
 func listCoverageProblems(f *Status) (list []Problem) {
 	isBlocked := f.Quorum.Needed > 1 && !f.Quorum.Admits
 	for i := range f.Coverage {
 		c := &f.Coverage[i]
-		if !c.HasProblem() || isSettling(f, c) {
+		isTemporary := isSettling(f, c)
+		if !c.HasProblem() || (isTemporary && c.Unowned == 0) {
 			continue
 		}
 
@@ -89,6 +92,10 @@ func listCoverageProblems(f *Status) (list []Problem) {
 		}
 
 		switch {
+		case isTemporary:
+			p.Severity = SeverityNote
+			p.Code = condition.TargetsUnowned
+			p.Text = c.Component + ": " + p.Cause + ", while a change has reached only some nodes"
 		case c.Unowned > 0 && len(c.Disagree) == 0 && isBlocked:
 			p.Severity = SeverityLost
 			p.Code = condition.ClusterTooSmall
@@ -219,7 +226,7 @@ func (c *Coverage) describeCause() string {
 
 	var parts []string
 	if c.Unowned > 0 {
-		parts = append(parts, describeShare(c.Unowned)+" scraped by nobody")
+		parts = append(parts, describeShare(c.Unowned)+" scraped by nobody"+c.describeUnownedJobs())
 	}
 	if c.UnlistedHosts > 0 {
 		parts = append(parts, fmt.Sprintf("the pods of %s are scraped by nobody", humanize.CountOf(c.UnlistedHosts, "host")))
@@ -232,6 +239,22 @@ func (c *Coverage) describeCause() string {
 		parts = append(parts, humanize.List(c.Disagree)+verb)
 	}
 	return strings.Join(parts, ", ")
+}
+
+// describeUnownedJobs returns a clause with the jobs of the listed targets that nobody scrapes, or "".
+func (c *Coverage) describeUnownedJobs() string {
+	var jobs []string
+	for _, fault := range c.Faults {
+		if len(fault.Owners) == 0 && fault.Job != "" {
+			jobs = append(jobs, fault.Job)
+		}
+	}
+	if len(jobs) == 0 {
+		return ""
+	}
+
+	slices.Sort(jobs)
+	return " (job " + humanize.List(slices.Compact(jobs)) + ")"
 }
 
 // describeProblem returns the verdict's sentence about the coverage of a component.

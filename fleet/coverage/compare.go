@@ -68,7 +68,7 @@ func (t *targetComparer) listMarks(component string, wanted []owner.Key) []mark 
 	for i := range list {
 		target := &list[i]
 		if discovered, ok := origins[target.Key]; ok && isWanted(target.Key) {
-			marks = append(marks, mark{Key: target.Key, URL: target.URL, Labels: dropMetaLabels(discovered)})
+			marks = append(marks, mark{Key: target.Key, URL: target.URL, Job: targets.NameJob(target), Labels: dropMetaLabels(discovered)})
 		}
 	}
 
@@ -203,7 +203,7 @@ func (t *targetComparer) fetchMarks(
 // newFault converts p to the form that users see. isVolatile is true if the differing label has new
 // values in each comparison.
 func newFault(p *place, isVolatile bool) fleet.Fault {
-	f := fleet.Fault{URL: p.URL, Owners: fleet.NonNil(p.Servers), Text: p.Text(isVolatile)}
+	f := fleet.Fault{URL: p.URL, Job: p.Job, Owners: fleet.NonNil(p.Servers), Text: p.Text(isVolatile)}
 	if len(p.Labels) > 0 {
 		f.Label = p.Labels[0]
 		f.Values = map[string]string{}

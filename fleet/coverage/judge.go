@@ -92,6 +92,7 @@ type judgement struct {
 // A place describes the odd targets at one URL, ignoring its query parameters.
 type place struct {
 	URL           string
+	Job           string // of the first target
 	Unowned       int
 	Multiple      int
 	Servers       []string            // nodes that scrape a target at the URL
@@ -123,6 +124,7 @@ func judgeOddKeys(ownerTables []ownerTable, odd oddKeys, consistent int, marks [
 		slices.SortFunc(list, func(a, b oddTarget) int { return cmp.Compare(a.Key, b.Key) })
 		p, targets := checkPlace(ownerTables, list)
 		p.URL = url
+		p.Job = list[0].Job
 		j.Targets += targets
 		j.Unowned += p.Unowned
 		j.Multiple += p.Multiple

@@ -122,5 +122,6 @@ func decodeKeys(b []byte) ([]owner.Key, error) {
 type mark struct {
 	Key    owner.Key        `json:"key,string"`
 	URL    string           `json:"url"`
+	Job    string           `json:"job,omitempty"`
 	Labels telemetry.Labels `json:"labels"`
 }

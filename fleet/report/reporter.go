@@ -140,18 +140,21 @@ func (r *Reporter) Fleet(ctx context.Context) fleet.Status {
 	return r.buildStatus(polled)
 }
 
-// Problems returns the problems of the fleet from the last poll. It waits for a new poll only if
+// Problems returns the problems of RecentStatus.
+func (r *Reporter) Problems(ctx context.Context) []fleet.Problem { return r.RecentStatus(ctx).Problems }
+
+// RecentStatus returns the status of the fleet from the last poll. It waits for a new poll only if
 // the last one is at least six seconds old.
-func (r *Reporter) Problems(ctx context.Context) []fleet.Problem {
+func (r *Reporter) RecentStatus(ctx context.Context) fleet.Status {
 	polled, age := r.nodes.Peek(r.cfg.Now())
 	if age >= poll.MaxStaleAge {
-		return r.Fleet(ctx).Problems
+		return r.Fleet(ctx)
 	}
 
 	if age >= poll.CacheTTL {
 		syncs.Notify(r.refresh)
 	}
-	return r.buildStatus(polled).Problems
+	return r.buildStatus(polled)
 }
 
 // buildStatus merges the nodes' responses with the result of the last check.

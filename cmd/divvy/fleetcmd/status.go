@@ -96,12 +96,13 @@ func (c criteria) showStatus(p printer, o observation, awaited string) {
 	showNodes(p, o.resp.at, o.fleet)
 }
 
-// showVerdict prints the problems that fail, and then the others. It does not call a fleet well while
-// something is awaited.
+// showVerdict prints the problems that fail, the others, and the parts that were not examined. It does not
+// call a fleet well while something is awaited.
 func (c criteria) showVerdict(p printer, o observation, awaited string) {
 	j := c.judge(o.fleet)
 	minor := omitNotes(j.minor)
 	known := omitNotes(j.known)
+	assessment := o.fleet.Assess()
 	showGroup := func(style textStyle, state string, list []fleet.Problem) {
 		if n := len(list); n > 0 {
 			p.printStyled(style, "%s %s %s:", formatCount(n, "thing"), humanize.Verb(n, "is", "are"), state)
@@ -119,12 +120,20 @@ func (c criteria) showVerdict(p printer, o observation, awaited string) {
 	case len(minor)+len(known) > 0:
 		p.printStyled(good, "passed: %s, %s tolerated",
 			formatCount(len(o.fleet.Nodes), "node"), formatCount(len(minor)+len(known), "problem"))
-	default:
+	case assessment.State == fleet.StateWell:
 		p.printStyled(good, "all is well: %s", summariseFleet(o.fleet))
+	default:
+		p.printLine("unknown: no problem found on %s, but not everything was examined", formatCount(len(o.fleet.Nodes), "node"))
 	}
 
 	showGroup(plain, "below --fail-on="+string(c.lowest), minor)
 	showGroup(plain, "as in the baseline", known)
+
+	if len(j.failing) == 0 { // otherwise the problems may be the reason
+		for _, reason := range assessment.Unexamined {
+			p.printWrapped(plain, "not examined: ", reason)
+		}
+	}
 }
 
 // isPermanent reports whether a request failed because of the command line, and not of a restart.
@@ -201,8 +210,6 @@ func summariseFleet(f fleet.Status) string {
 	switch {
 	case owned == 0:
 		return nodes
-	case isUncompared(f):
-		return counts + ", not compared yet"
 	case shared == 0:
 		return counts
 	case shared < owned:
