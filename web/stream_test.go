@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/redact"
 )
 
 // An emitter publishes ten live debugging lines per second, and counts a hundred samples for each.
@@ -131,6 +133,37 @@ func TestLiveDataIsSentEverySecond(t *testing.T) {
 		if _, items := fx.get("/debug/test.talker.a?sampleProb=0", sleepSeconds(3)); items[0] != "" {
 			t.Errorf("got %q with sampleProb=0, want no items", items)
 		}
+	})
+}
+
+// The filter applies before the limit of the buffer, and does not see secrets.
+func TestLiveDataIsFilteredOnTheNode(t *testing.T) {
+	withLiveFixture(t, func(fx *liveFixture) {
+		fx.p.ShowLive(true)
+		fx.s.cfg.Secrets = redact.NewSet()
+		fx.s.cfg.Secrets.Add("id", alloytypes.Secret("Open-Sesame"))
+
+		feed, err := fx.p.FindFeed("test.talker.a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		feed.SetInitialState(func(publish func(string)) {
+			for i := range 21_000 {
+				publish(fmt.Sprintf("Target %d: Open-Sesame", i))
+			}
+		})
+
+		f := func(filter string, count int, last string) {
+			t.Helper()
+			_, items := fx.get("/debug/test.talker.a?q="+filter, sleepSeconds(1))
+			if got := items[len(items)-1]; len(items) != count || got != last {
+				t.Errorf("%s: %d items, the last %q; want %d, %q", filter, len(items), got, count, last)
+			}
+		}
+		f("TARGET+20999", 1, "Target 20999: Open-Sesame") // the route masks it
+		f("target", 10_001, "(11010 more came faster than they can be shown; lower the sample rate)") // with the emitter's lines
+		f("open-s", 1, "")
+		f("me:hu", 1, "")
 	})
 }
 

@@ -180,6 +180,13 @@ func (fx *fixture) startNodes(names ...string) {
 	}
 }
 
+// startAlone starts the node a, which expects no peers and so has no problem.
+func (fx *fixture) startAlone() {
+	fx.t.Helper()
+	fx.addrs = fx.addrs[:1]
+	fx.startNodes("a")
+}
+
 // launchNode starts a node. The last letter of its name selects its address.
 func (fx *fixture) launchNode(name string) {
 	fx.t.Helper()
