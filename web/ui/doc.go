@@ -16,7 +16,8 @@
 // With JavaScript, live.js fetches the same URL every two seconds and morphs the DOM into the
 // response, which preserves focus, selection, scroll positions and opened details. Two attributes
 // protect client-side state: data-keep lists attributes that belong to the browser ("open",
-// "viewBox"), and data-own marks an element that a script fills. See assets/live.js.
+// "viewBox"), and data-own marks an element that a script fills. A page whose
+// node does not respond says so, and hides its verdict. See assets/live.js.
 //
 // An element with such state needs a unique and stable id. Without one, it is replaced when a notice
 // or section appears above it.

@@ -8,17 +8,24 @@
 //   scroll positions
 // An element with such state needs a unique and stable id.
 //
-// Scripts update their data-own elements on the document's "refreshed" event.
+// Scripts update their data-own elements on the document's "refreshed" event. The event
+// "reconnected" follows the first response after a failure.
+//
+// Invariant: the page says "Live" only if it shows the last response, and that came from a node.
 import { Idiomorph } from "./vendored/idiomorph.esm.js";
 
 const refreshInterval = 2000; // ms between the end of one refresh and the next
+const responseTimeout = 10_000; // ms; a page may wait several seconds for silent peers
 const pause = document.getElementById("pause");
 const stale = document.getElementById("stale");
 let paused = sessionStorage.getItem("divvy-paused") === "yes";
 let etag = null; // of the displayed page
+let title = document.title; // likewise
 let timer = 0;
 let current = null; // the request in flight
 let lastResponse = new Date();
+let failure = ""; // why the last request failed
+let isWithheld = false; // the last response is not shown, because text is selected
 
 const callbacks = {
   beforeNodeMorphed(node, next) {
@@ -61,57 +68,81 @@ function updateOptions(select, next) {
   if (chosen) select.value = chosen.value;
 }
 
-// hasSelection reports whether text in the content is selected.
+// hasSelection reports whether text that a refresh may change is selected.
 function hasSelection() {
   const s = getSelection();
-  return s && !s.isCollapsed && document.getElementById("main").contains(s.anchorNode);
+  if (!s || s.isCollapsed) return false;
+  const isInside = (element) => element.contains(s.anchorNode);
+  return isInside(document.getElementById("main")) && ![...document.querySelectorAll("[data-own]")].some(isInside);
 }
 
-// refresh fetches and displays the current version of the page.
-async function refresh() {
-  // Each request for such a page would make the nodes fetch their targets.
-  if (document.querySelector("[data-still]")) return;
+// isStill reports whether the content must not be refreshed, because each request for it would make
+// the nodes fetch their targets.
+const isStill = () => document.querySelector("[data-still]") !== null;
 
+// fetchPage returns the document and the tag at url, or null if the displayed page is current. It
+// throws unless a node has responded: a proxy sends its own page if the node is down, or for a login.
+async function fetchPage(url, signal) {
+  let response, text;
+  try {
+    response = await fetch(url, { headers: etag ? { "If-None-Match": etag } : {}, cache: "no-store", signal });
+    text = await response.text();
+  } catch {
+    throw new Error(signal.aborted ? "the request has timed out" : "the request has failed");
+  }
+  if (response.status === 304) return null;
+
+  const next = new DOMParser().parseFromString(text, "text/html");
+  if (next.querySelector('meta[name="generator"]')?.content !== "divvy")
+    throw new Error(response.ok ? "another page was sent, perhaps for a login" : `HTTP status ${response.status}`);
+  return { next, tag: response.headers.get("ETag") };
+}
+
+// refresh fetches and displays the current version of the page. The results of new filters replace
+// even selected text.
+async function refresh({ hasNewFilters } = {}) {
   current?.abort();
   const request = (current = new AbortController());
   clearTimeout(timer);
   const start = performance.now();
+
+  // Any page has the status banner, and the manual is the cheapest.
+  const url = isStill() ? document.getElementById("to-manual").href : location.href.split("#")[0];
   try {
-    const response = await fetch(location.href.split("#")[0], {
-      headers: etag ? { "If-None-Match": etag } : {},
-      cache: "no-store",
-      signal: AbortSignal.any([request.signal, AbortSignal.timeout(10_000)]),
-    });
-    if (response.status !== 304) {
-      const text = await response.text();
-      if (request.signal.aborted) return;
-      etag = response.headers.get("ETag");
-      if (!(response.headers.get("Content-Type") ?? "").startsWith("text/html"))
-        throw new Error(`status ${response.status}`);
-      morphPage(text);
+    const page = await fetchPage(url, AbortSignal.any([request.signal, AbortSignal.timeout(responseTimeout)]));
+    if (request.signal.aborted) return;
+
+    isWithheld = page !== null && !isStill() && !hasNewFilters && hasSelection();
+    if (page && !isWithheld) {
+      etag = page.tag;
+      morphPage(page.next);
     }
+    if (failure) document.dispatchEvent(new Event("reconnected"));
     lastResponse = new Date();
-    setStaleNotice("");
+    failure = "";
   } catch (err) {
     if (request.signal.aborted) return;
     etag = null;
-    setStaleNotice(`No response since ${lastResponse.toLocaleTimeString()}: this page is out of date.`);
+    failure = err.message;
   }
+  showState();
+
   // Poll slow pages less often, but cap the delay: an unresponsive node slows down the
   // pages of the other nodes, which must still stay current.
   schedule(Math.max(refreshInterval, Math.min(5000, 10 * (performance.now() - start))));
 }
 
-// morphPage morphs this page into the HTML in text.
-function morphPage(text) {
-  const next = new DOMParser().parseFromString(text, "text/html");
+// morphPage morphs this page into the document next. Behind a load balancer, it may be from another node.
+function morphPage(next) {
+  const morph = (id) => Idiomorph.morph(document.getElementById(id), next.getElementById(id), { callbacks });
+  morph("strip");
+  if (isStill()) return;
+
   const restoreScrollPositions = saveScrollPositions();
-  for (const id of ["strip", "main"]) {
-    const fresh = next.getElementById(id);
-    if (fresh) Idiomorph.morph(document.getElementById(id), fresh, { callbacks });
-  }
+  morph("self");
+  morph("main");
   restoreScrollPositions();
-  document.title = next.title;
+  title = next.title;
   loadPageScripts();
   document.dispatchEvent(new Event("refreshed"));
 }
@@ -126,9 +157,26 @@ function saveScrollPositions() {
   };
 }
 
-// setStaleNotice marks the page as out of date; "" removes the notice.
-function setStaleNotice(text) {
-  if (stale.textContent !== text) stale.textContent = text;
+// describeState returns the state of the updates, its label, and a notice if it needs one.
+function describeState() {
+  if (failure) {
+    const since = lastResponse.toLocaleString([], { dateStyle: "medium", timeStyle: "long" });
+    const notice = `No connection to the node since ${since}: ${failure}. Its state is unknown, and this page is out of date.`;
+    return { state: "offline", label: paused ? "Paused" : "Offline", notice };
+  }
+  if (paused) return { state: "paused", label: "Paused" };
+  if (isWithheld) return { state: "selected", label: "Paused", notice: "Updates are paused while text is selected." };
+  if (isStill()) return { state: "still", label: "Snapshot" };
+  return { state: "live", label: "Live" };
+}
+
+function showState() {
+  const { state, label, notice = "" } = describeState();
+  document.body.dataset.updates = state;
+  document.title = failure ? `Offline · ${title}` : title;
+  pause.setAttribute("aria-pressed", String(paused));
+  pause.lastElementChild.textContent = label;
+  if (stale.textContent !== notice) stale.textContent = notice; // screen readers announce each change
 }
 
 function schedule(ms) {
@@ -136,21 +184,18 @@ function schedule(ms) {
   timer = setTimeout(refreshIfActive, ms);
 }
 
-// refreshIfActive refreshes the page unless it is paused, hidden or has selected text.
+// refreshIfActive refreshes the page unless it is paused or hidden.
 function refreshIfActive() {
-  if (paused || document.hidden || hasSelection()) schedule(refreshInterval);
+  if (paused || document.hidden) schedule(refreshInterval);
   else refresh();
 }
 
-function showPaused() {
-  pause.setAttribute("aria-pressed", String(paused));
-  pause.lastElementChild.textContent = paused ? "Paused" : "Live";
-}
-
 pause.addEventListener("click", () => {
-  paused = !paused;
+  paused = !paused && !isWithheld;
+  if (isWithheld) getSelection().removeAllRanges();
+  isWithheld = false;
   sessionStorage.setItem("divvy-paused", paused ? "yes" : "no");
-  showPaused();
+  showState();
   if (!paused) refresh();
 });
 document.addEventListener("visibilitychange", () => document.hidden || paused || refresh());
@@ -164,7 +209,7 @@ function applyFilters(form, ms) {
     for (const [name, value] of new FormData(form)) if (value) query.set(name, value);
     history.replaceState(null, "", location.pathname + (query.size ? "?" + query : ""));
     etag = null;
-    refresh();
+    refresh({ hasNewFilters: true });
   }, ms);
 }
 document.addEventListener("input", (e) => {
@@ -200,5 +245,5 @@ function loadPageScripts() {
 
 loadPageScripts();
 pause.hidden = false;
-showPaused();
+showState();
 schedule(refreshInterval);
