@@ -53,6 +53,12 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	if after := p.eval[string]("getSelection().toString()"); after != before || before == "" {
 		t.Errorf("selected was %q and is %q", before, after)
 	}
+
+	p.awaitText("Updates are paused while text is selected")
+	f("the page does not claim to be live", `document.querySelector("#pause").innerText === "Paused"`)
+	p.saveScreenshot("selection-light")
+	p.runActions(runScript(`getSelection().removeAllRanges()`))
+	p.awaitLive("Debug information")
 }
 
 // Opened details, scrolled tables and the focus survive a section that appears above them.
@@ -115,6 +121,24 @@ func TestChangedSelectGetsNewOptions(t *testing.T) {
 	if got := p.eval[string](`document.querySelector("[name=owner]").value`); got != "a" {
 		t.Errorf("the filter has the value %q; want a", got)
 	}
+}
+
+// A phone hides the headers of columns, so it has a list of orders.
+func TestPhoneSortsTargets(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, 4)
+	fx.config = strings.Replace(fx.config, "MORE", `
+  rule {
+    source_labels = ["shop"]
+    target_label  = "job"
+  }`, 1)
+	fx.startNodes("a")
+	p := openTab(t, phoneMode)
+	p.openURL(fx.nodes["a"].url("/targets"))
+	p.waitUntil("each job has a table", `document.querySelectorAll(".job").length === 4`)
+	p.runActions(chromedp.WaitVisible("[name=sort]"), chromedp.SetValue(chromedp.CSS("[name=sort]"), "-samples"))
+	p.waitUntil("one table is sorted", `document.querySelectorAll(".job").length === 1 && location.search === "?sort=-samples"`)
+	p.checkInAllModes("targets-sorted")
 }
 
 // Filters apply while they are typed, and appear in the URL.
@@ -222,6 +246,7 @@ func TestLiveDataStream(t *testing.T) {
 	if now := p.eval[int](`document.querySelectorAll("#stream pre").length`); now != count || p.eval[string](`document.querySelector('[data-do="pause"]').textContent`) != "Resume" {
 		t.Errorf("a paused stream went from %d to %d lines", count, now)
 	}
+	p.waitUntil("waiting lines are counted", `/^Paused at [\d,]+ lines; [1-9][\d,]* newer$/.test(document.getElementById("stream-state").textContent)`)
 	p.runActions(chromedp.Focus("[data-search]"), insertText("no line has this"))
 	p.waitUntil("no line is left", `document.querySelectorAll("#stream pre").length === 0`)
 	p.checkAccessibility()

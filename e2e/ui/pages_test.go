@@ -23,7 +23,7 @@ var routes = []route{
 	{"clustering", "/clustering", "serving"},
 	{"targets", "/targets", "shop-0001"},
 	{"target", "/target?TARGET", "instance"},
-	{"dropped", "/dropped?component=discovery.relabel.shops", "drop"},
+	{"dropped", "/dropped", "dropped by rule 1 of discovery.relabel.shops"},
 	{"delivery", "/delivery", "store"},
 	{"logs", "/logs", "No component reads or sends logs"},
 	{"relabel", "/relabel?of=discovery.relabel.shops&from=prometheus.scrape.shops&labels=up%7Bshop%3D%22s1%22%2Carticle%3D%22a2%22%7D", "Arrives at"},

@@ -14,15 +14,27 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// An UnknownTarget is the error for a target that no node has.
+// An UnknownTarget is the error for a target that no responding node has.
 type UnknownTarget struct {
 	Component string
 	Key       owner.Key
+	Node      string         // whose copy was requested; "": any
+	Silent    []fleet.Silent // nodes that may have it
 }
 
 // Error implements the error interface.
 func (t *UnknownTarget) Error() string {
-	return fmt.Sprintf("no node knows a target of %q with the key %d", t.Component, uint64(t.Key))
+	target := fmt.Sprintf("a target of %q with the key %d", t.Component, uint64(t.Key))
+	for _, s := range t.Silent {
+		if t.Node == "" || t.Node == s.Name {
+			return fmt.Sprintf("it is not known whether node %s has %s: %s", s.Name, target, s.Reason)
+		}
+	}
+
+	if t.Node != "" {
+		return fmt.Sprintf("node %s does not report %s", t.Node, target)
+	}
+	return "no node knows " + target
 }
 
 // A targetHistory holds the discovered labels, relabelling steps and recent scrapes of one target
@@ -36,9 +48,15 @@ type targetHistory struct {
 
 // Detail returns the details of one target. The error is an *UnknownTarget.
 func (f *Finder) Detail(ctx context.Context, component string, key owner.Key) (Detail, error) {
-	page, err := f.Targets(ctx, fleet.TargetQuery{Component: component, Key: key})
+	return f.DetailOfCopy(ctx, component, key, "")
+}
+
+// DetailOfCopy is like Detail, but chooses the node whose copy of a target without clustering it returns.
+// For "", it prefers this node's.
+func (f *Finder) DetailOfCopy(ctx context.Context, component string, key owner.Key, node string) (Detail, error) {
+	page, err := f.Targets(ctx, fleet.TargetQuery{Component: component, Key: key, Owner: node})
 	if err != nil || len(page.Targets) == 0 || key == 0 {
-		return Detail{}, &UnknownTarget{component, key}
+		return Detail{}, &UnknownTarget{Component: component, Key: key, Node: node, Silent: page.Silent}
 	}
 
 	// A component without clustering has a row for each node.

@@ -65,3 +65,32 @@ func TestAnyNodeReportsTargetDetails(t *testing.T) {
 		}
 	})
 }
+
+func TestEachNodeHasItsOwnCopyOfAnUnclusteredTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "c")
+		for _, n := range w.Nodes {
+			n.IsClustered = false
+			n.SetTargets("h:1")
+		}
+		w.Nodes["b"].Listed[0].Health = status.Down
+		w.Nodes["c"].Stopped.Store(true)
+		key := w.Nodes["a"].Listed[0].Key
+
+		f := func(node, want string) {
+			t.Helper()
+			d, err := w.Nodes["a"].DetailOfCopy(t.Context(), component, key, node)
+			got := d.Owner + " " + d.Health
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.HasPrefix(got, want) {
+				t.Errorf("the copy of %q: %s; want %s", node, got, want)
+			}
+		}
+		f("", "a up")
+		f("b", "b down")
+		f("c", "it is not known whether node c has a target")
+		f("d", "node d does not report a target")
+	})
+}

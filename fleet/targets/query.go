@@ -17,12 +17,12 @@ import (
 type matcher struct {
 	fleet.TargetQuery
 	labels selector.Selector
-	text   string // lower case
+	words  []string // of the text, in lower case
 }
 
 // compileQuery validates q and parses its selector.
 func compileQuery(q fleet.TargetQuery) (matcher, error) {
-	m := matcher{TargetQuery: q, text: strings.ToLower(strings.TrimSpace(q.Text))}
+	m := matcher{TargetQuery: q, words: strings.Fields(strings.ToLower(q.Text))}
 	m.URL = status.HidePasswords(q.URL) // the URLs of targets are redacted too
 
 	var err error
@@ -59,7 +59,9 @@ func (m *matcher) matchesTarget(t *status.Target) bool {
 	if isOtherComponent || isOtherURL || isOtherKey {
 		return false
 	}
-	return m.labels.Matches(t.Labels) && (m.text == "" || m.matchesText(t))
+
+	isMissing := func(word string) bool { return !hasWord(t, word) }
+	return m.labels.Matches(t.Labels) && !slices.ContainsFunc(m.words, isMissing)
 }
 
 // matchesHealth reports whether the query selects targets with the given health.
@@ -99,14 +101,14 @@ func (m *matcher) compareFunc() func(a, b rowWithOwner) int {
 	}
 }
 
-// matchesText reports whether the text is part of a target's URL, job or labels.
-func (m *matcher) matchesText(t *status.Target) bool {
-	if fleet.ContainsFold(t.URL, m.text) || fleet.ContainsFold(t.Job, m.text) {
+// hasWord reports whether a word in lower case is part of a target's URL, job or labels.
+func hasWord(t *status.Target, word string) bool {
+	if fleet.ContainsFold(t.URL, word) || fleet.ContainsFold(t.Job, word) {
 		return true
 	}
 
 	found := false
-	t.Labels.Range(func(l labels.Label) { found = found || fleet.ContainsFold(l.Value, m.text) })
+	t.Labels.Range(func(l labels.Label) { found = found || fleet.ContainsFold(l.Value, word) })
 	return found
 }
 

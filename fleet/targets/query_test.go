@@ -51,6 +51,21 @@ func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
 	f("http://me:hunter2@h/?token=hunter2&module=b", false)
 }
 
+func TestEachWordOfASearchMustMatch(t *testing.T) {
+	row := targetRow{URL: "http://shop:80/metrics", Job: "api", Labels: labels.FromStrings("env", "Prod", "team", "red wine")}
+	f := func(text string, want bool) {
+		t.Helper()
+		m, err := compileQuery(fleet.TargetQuery{Text: text})
+		if err != nil || m.matchesRow(&row, "") != want {
+			t.Errorf("%q: found %t, %v", text, !want, err)
+		}
+	}
+	f(" ", true)
+	f("prod  SHOP api", true)
+	f("red wine", true)
+	f("prod db", false)
+}
+
 func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	tab := newRandomTable(r, 100)

@@ -36,7 +36,7 @@ func (f *Finder) Try(ctx context.Context, component string, key owner.Key) ([]Tr
 	page, err := f.Targets(ctx, q)
 	isSpecific := key != 0 && component != ""
 	if err != nil || len(page.Targets) == 0 || !isSpecific {
-		return nil, &UnknownTarget{component, key}
+		return nil, &UnknownTarget{Component: component, Key: key, Silent: page.Silent}
 	}
 	return f.trials.loadTrials(ctx, q, &page.Targets[0]), nil
 }

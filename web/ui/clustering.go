@@ -113,7 +113,9 @@ func coverageSentence(f fleet.Status) string {
 	}
 
 	serving := 0
+	unclustered := 0
 	for _, n := range f.Nodes {
+		unclustered += countUnclustered(n)
 		if n.Stage == "serving" || n.Stage == "leaving" || n.Stage == "stepping-aside" {
 			serving++
 		}
@@ -126,8 +128,22 @@ func coverageSentence(f fleet.Status) string {
 	default:
 		return "No component has targets yet."
 	}
-	return fmt.Sprintf("Each of %s is scraped once, by one of %s.",
-		plural(targets, "target"), plural(serving, "serving node"))
+
+	text := fmt.Sprintf("Each of %s is scraped once, by one of %s.", plural(targets, "target"), plural(serving, "serving node"))
+	if unclustered > 0 {
+		text += fmt.Sprintf(" The nodes also scrape %s without clustering, each its own.", plural(unclustered, "target"))
+	}
+	return text
+}
+
+// countUnclustered returns the number of targets that a node scrapes regardless of its peers.
+func countUnclustered(n fleet.Node) (count int) {
+	for _, d := range n.Targets {
+		if !d.Clustered {
+			count += d.Count
+		}
+	}
+	return count
 }
 
 // A quorumView shows whether the cluster has the required number of nodes.
@@ -287,6 +303,18 @@ type nodeView struct {
 	Clock       clockView
 	Hash        string // abbreviated configuration hash
 	Drifts      bool   // its configuration differs from the majority's
+}
+
+// A targetShare divides the targets of a node, so that the clustered ones of all nodes add up.
+type targetShare struct {
+	Owned, Known int // clustered targets
+	Unclustered  int
+}
+
+// Share returns the node's part of the clustered targets, and the number of its others.
+func (n nodeView) Share() targetShare {
+	own := countUnclustered(n.Node)
+	return targetShare{Owned: max(0, n.Load.Owned-own), Known: max(0, n.Load.Known-own), Unclustered: own}
 }
 
 // nodeViews returns a row for each node, with unresponsive and dead nodes last.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/report"
@@ -49,6 +50,10 @@ func (s *storedFleet) Detail(_ context.Context, id string, key owner.Key) (targe
 		return targets.Detail{}, &targets.UnknownTarget{Component: id, Key: key}
 	}
 	return s.One, nil
+}
+
+func (s *storedFleet) DetailOfCopy(ctx context.Context, id string, key owner.Key, _ string) (targets.Detail, error) {
+	return s.Detail(ctx, id, key)
 }
 
 func (s *storedFleet) Events(context.Context) []fleet.Event { return s.Past }
@@ -166,6 +171,27 @@ func TestCoverageCountsOnlyClusteredTargets(t *testing.T) {
 	}
 }
 
+func TestSharesAddUpWithUnclusteredTargets(t *testing.T) {
+	u, state := loadFixture(t, "whole")
+	state.Status.Nodes = state.Status.Nodes[:2]
+	state.Status.Coverage = []fleet.Coverage{{Component: "all", Targets: 30, Clustered: true}, {Component: "own", Targets: 2}}
+	for i, owned := range []int{12, 18} {
+		n := &state.Status.Nodes[i]
+		n.Targets = []fleet.Digest{{Component: "all", Count: 30, Clustered: true}, {Component: "own", Count: 2}}
+		n.Load = fleet.Load{Known: 32, Owned: owned + 2}
+	}
+
+	_, main := getMain(t, u, "/clustering")
+	for _, want := range []string{
+		"Each of 30 targets is scraped once", "also scrape 4 targets without clustering", "34 in total",
+		">12 of 30 clustered<", ">18 of 30 clustered<", ">2 not clustered<",
+	} {
+		if !strings.Contains(main, want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
+
 func TestCoverageIsIncompleteWithoutQuorum(t *testing.T) {
 	now := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
 	f := func(q fleet.Quorum, whole bool, tone, words string) {
@@ -198,7 +224,11 @@ func TestProblemsAreLinked(t *testing.T) {
 			}
 		}
 	}
-	f(fleet.Problem{Text: "11 of 59 targets down", About: fleet.AboutTargets}, "/targets?health=down")
+	f(fleet.Problem{Text: "11 of 59 targets down", About: fleet.AboutTargets, Code: condition.TargetsDown}, "/targets?health=down")
+	f(fleet.Problem{Text: "db is down", About: fleet.AboutTargets, Code: condition.TargetsDown, Job: "db"},
+		"/targets?health=down&amp;q=%7Bjob%3D%22db%22%7D")
+	f(fleet.Problem{Text: "db sends nothing", About: fleet.AboutTargets, Code: condition.JobLost, Job: "db"},
+		"/targets?q=%7Bjob%3D%22db%22%7D")
 	f(fleet.Problem{Text: "cannot deliver", About: fleet.AboutDelivery}, "/delivery")
 	f(fleet.Problem{Text: "n4 died", About: fleet.AboutCluster}, "/clustering")
 }

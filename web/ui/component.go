@@ -23,6 +23,7 @@ type componentPage struct {
 	State, Message            string
 	Since                     time.Time
 	Severity                  fleet.Severity // of its worst problem, if it has one
+	Inner                     string         // ID of the component inside it that has this problem, or ""
 	API                       string         // path of the component in the JSON API
 
 	Balance      balanceSection
@@ -70,17 +71,20 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 
 	all := u.cfg.Pipeline.Components()
 	u.incidents.recordHealth(all, u.cfg.Now())
-	problems := indexProblems(u.listProblems(r.Context()))
+	problems := indexNestedProblems(u.listProblems(r.Context()))
 	p := newComponentPage(c, markProblems(all, problems))
 	p.Fleet = fleetPages(u.cfg.Pipeline.FindKind(id))
 	p.Severity = problems[id].Severity
+	if inner := problems[id].Component; inner != id {
+		p.Inner = inner
+	}
 	if row := newComponentRow(c).addProblem(problems); row.State != p.State {
 		p.State = row.State
 		p.Message = row.Message
 		p.Since = time.Time{}
 	}
 
-	q := accounting.Query{Component: id, Window: max(time.Minute, findMinWindow(all))}
+	q := accounting.Query{Component: id, Window: findDefaultWindow(all)}
 	p.Balance = newBalanceSection(u.fetchBalances(r.Context(), q))
 	if last, ok := u.incidents.lastIncident(id); ok {
 		p.Trouble = &last

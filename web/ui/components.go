@@ -17,6 +17,7 @@ type componentsPage struct {
 	Counts  []stateCount // of all components
 	Healths []selectOption
 	Modules []selectOption
+	Orders  []selectOption
 	Rows    []componentRow
 	Pager   pager
 }
@@ -43,7 +44,7 @@ const componentRows = 200
 
 func (u *UI) componentsModel(r *http.Request) (any, error) {
 	var all []componentRow
-	problems := indexProblems(u.listProblems(r.Context()))
+	problems := indexNestedProblems(u.listProblems(r.Context()))
 	for _, c := range u.cfg.Pipeline.Components() {
 		all = append(all, newComponentRow(c).addProblem(problems))
 	}
@@ -75,7 +76,7 @@ func describeHealth(c pipeline.ComponentState) string {
 	return c.Health.State.String()
 }
 
-// addProblem marks a component for which any node reports a problem.
+// addProblem marks a component for which, or inside which, any node reports a problem.
 func (row componentRow) addProblem(problems map[string]fleet.Problem) componentRow {
 	p, ok := problems[row.ID]
 	if !ok {
@@ -116,6 +117,7 @@ func listComponents(l pageURL, all []componentRow) componentsPage {
 	page.Rows = visibleRows(rows, page.Pager)
 	page.Healths = l.selectOptions("health", "any", states)
 	page.Modules = l.selectOptions("module", "any", modules)
+	page.Orders = l.sortOptions("health", "id", "component", "since", "oldest change", "-since", "latest change")
 	return page
 }
 

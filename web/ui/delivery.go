@@ -24,6 +24,7 @@ type deliveryPage struct {
 	Endpoints []fleetEndpoint // most urgent first
 	More      int             // endpoints that are left out
 	All       string          // URL of the page that leaves nothing out
+	Youngest  fleet.Node      // the node that has started last
 	Backlogs  backlogList
 	Fault     string // why the last hour cannot be shown
 	Silent    []fleet.Silent
@@ -54,7 +55,7 @@ func (u *UI) deliveryModel(r *http.Request) (any, error) {
 	if err != nil {
 		page.Fault = err.Error()
 	}
-	page.addHistories(histories)
+	page.addHistories(histories, findDefaultWindow(u.cfg.Pipeline.Components()))
 	return page, nil
 }
 
@@ -71,6 +72,10 @@ func newDeliveryPage(l pageURL, f fleet.Status) deliveryPage {
 			text += " (this node)"
 		}
 		page.Nodes = append(page.Nodes, selectOption{n.Name, text, n.Name == page.Node})
+
+		if n.Started.After(page.Youngest.Started) {
+			page.Youngest = n
+		}
 	}
 
 	page.Endpoints = groupEndpoints(rows, page.Node)
@@ -147,7 +152,7 @@ func (p *deliveryPage) shorten() {
 }
 
 // addHistories adds the plots of the page's node.
-func (p *deliveryPage) addHistories(histories []report.History) {
+func (p *deliveryPage) addHistories(histories []report.History, window time.Duration) {
 	points := make(map[[2]string][]status.Point, len(histories)) // by component and endpoint
 	for _, h := range histories {
 		points[[2]string{h.Component, h.Endpoint}] = h.Points
@@ -155,7 +160,7 @@ func (p *deliveryPage) addHistories(histories []report.History) {
 
 	for _, e := range p.Endpoints {
 		if e.Selected != nil {
-			e.Selected.addHistory(points[[2]string{e.Worst.Component, e.Worst.Name}])
+			e.Selected.addHistory(points[[2]string{e.Worst.Component, e.Worst.Name}], window)
 		}
 	}
 }

@@ -174,16 +174,17 @@ func formatError(prefix string, e status.Endpoint) string {
 // An endpointView is an endpoint with its last hour.
 type endpointView struct {
 	endpointRow
-	Rate      float64 // recent items per second
-	Plots     []plot  // the rate, and the plots that show trouble
-	MorePlots []plot  // shown on request
+	Rate      float64       // recent items per second
+	RateSpan  time.Duration // that Rate covers
+	Plots     []plot        // the rate, and the plots that show trouble
+	MorePlots []plot        // shown on request
 }
 
-// addHistory adds the last hour, if that is known.
-func (e *endpointView) addHistory(points []status.Point) {
+// addHistory adds the last hour, if that is known, and the rate in the last window.
+func (e *endpointView) addHistory(points []status.Point, window time.Duration) {
 	if len(points) > 0 {
 		e.Plots, e.MorePlots = endpointPlots(e.endpointRow, points)
-		e.Rate = recentRate(points)
+		e.Rate, e.RateSpan = recentRate(points, window)
 	}
 }
 
@@ -221,21 +222,21 @@ func (e endpointView) ApartWords() string {
 	return text
 }
 
-// recentRateWindow covers at least two scrapes at usual intervals.
-const recentRateWindow = 3 * time.Minute
-
-// recentRate returns the samples sent per second during the last recentRateWindow.
-func recentRate(points []status.Point) float64 {
-	points = points[max(0, len(points)-int(recentRateWindow/status.PointEvery)):]
+// recentRate returns the items sent per second during the last window, and the time that it covers,
+// which is shorter after a start.
+func recentRate(points []status.Point, window time.Duration) (rate float64, span time.Duration) {
+	points = points[max(0, len(points)-int(window/status.PointEvery)):]
 	if len(points) == 0 {
-		return 0
+		return 0, 0
 	}
 
 	sent := int64(0)
 	for _, p := range points {
 		sent += p.Sent
 	}
-	return float64(sent) / (float64(len(points)) * status.PointEvery.Seconds())
+
+	span = time.Duration(len(points)) * status.PointEvery
+	return float64(sent) / span.Seconds(), span
 }
 
 // endpointPlots returns the plots for the last hour of an endpoint. The main ones are the rate, and

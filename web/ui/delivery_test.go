@@ -120,11 +120,24 @@ func TestRecentRateIgnoresOldPoints(t *testing.T) {
 	for i := range 12 { // a target that is scraped once a minute
 		points = append(points, status.Point{Sent: int64(600 * (1 - min(1, i%4)))})
 	}
-	if got := recentRate(points); got != 10 {
-		t.Errorf("%g a second", got)
+	f := func(points []status.Point, window time.Duration, want float64, wantSpan time.Duration) {
+		t.Helper()
+		if got, span := recentRate(points, window); got != want || span != wantSpan {
+			t.Errorf("%g a second over %s; want %g over %s", got, span, want, wantSpan)
+		}
 	}
-	if recentRate(nil) != 0 {
-		t.Error("the rate without points is not 0")
+	f(points, 3*time.Minute, 10, 3*time.Minute)
+	f(points, 2*time.Minute, 10, 2*time.Minute)
+	f(points[1:3], time.Minute, 20, 30*time.Second)
+	f(nil, time.Minute, 0, 0)
+}
+
+func TestDeliveryExplainsWhySumsFall(t *testing.T) {
+	u, state := loadFixture(t, "broken")
+	state.Status.Nodes[1].Started = state.Status.At.Add(-time.Second)
+	want := "the sums fall when one restarts or leaves. The latest to start was " + state.Status.Nodes[1].Name + ", "
+	if _, main := getMain(t, u, "/delivery"); !strings.Contains(main, want) {
+		t.Errorf("the page lacks %q:\n%s", want, main)
 	}
 }
 

@@ -42,9 +42,11 @@ func (u *UI) templateFuncs() template.FuncMap {
 		"typed":   formatLabels,
 		"heading": func(l pageURL, key, name string) sortHeader { return l.newSortHeader(key, name) },
 
-		"rateNumber":  formatRateNumber,
-		"problemPath": findProblemPath,
-		"highlight":   func(source string) template.HTML { return template.HTML(manual.Highlight(source)) },
+		"rateNumber":    formatRateNumber,
+		"problemPath":   findProblemPath,
+		"problemHealth": findProblemHealth,
+		"selectJob":     selectJob,
+		"highlight":     func(source string) template.HTML { return template.HTML(manual.Highlight(source)) },
 	}
 }
 

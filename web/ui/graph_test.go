@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -87,6 +88,59 @@ func TestModuleRateCountsOnlyItsOutputs(t *testing.T) {
 	})
 	if rates := formatForwarded(got["m"]); !slices.Equal(rates, []string{"5 lines/s"}) || len(got["t"]) > 0 {
 		t.Errorf("the module forwards %q, and the targets have %v", rates, got["t"])
+	}
+}
+
+func TestNestedModulesHaveTheRatesOfTheirOutputs(t *testing.T) {
+	var all []pipeline.ComponentState
+	add := func(id string, modules []string, references []string, to ...string) {
+		c := newComponentState(id, to...)
+		c.ModuleID = strings.TrimSuffix(id[:strings.LastIndex(id, "/")+1], "/")
+		c.ModuleIDs = modules
+		c.ReferencesTo = append(references, to...)
+		all = append(all, c)
+	}
+	argument := []string{"argument.to"}
+
+	add("store", nil, nil)
+	add("each", []string{"each/1", "each/2"}, nil, "store")
+	add("each/1/scrape", nil, nil, "relabel")
+	add("each/1/relabel", nil, nil, "store")
+	add("each/2/box", []string{"each/2/box"}, nil, "store")
+	add("each/2/box/echo", nil, nil)
+	add("each/2/box/both", nil, argument, "echo")
+	all[len(all)-1].Arguments = map[string]any{"forward_to": []string{"the argument", "echo"}}
+
+	var balances []accounting.Balance
+	for id, rate := range map[string]float64{"each/1/scrape": 400, "each/1/relabel": 20, "each/2/box/both": 3, "each/2/box/echo": 100} {
+		balances = append(balances, accounting.Balance{Component: id, Totals: newTotals(accounting.Lines, accounting.Rates{Out: rate})})
+	}
+
+	totals := listTotals(all, balances)
+	for id, want := range map[string]string{"each": "23 lines/s", "each/2/box": "3 lines/s"} {
+		if got := formatForwarded(totals[id]); !slices.Equal(got, []string{want}) {
+			t.Errorf("%s forwards %q; want %s", id, got, want)
+		}
+	}
+}
+
+func TestModulePageLeadsToItsUnhealthyComponent(t *testing.T) {
+	u, state := partsUI(t, "/divvy"), new(storedFleet)
+	u.cfg.Fleet = state
+	state.Status.Problems = []fleet.Problem{{Text: "it is broken", About: fleet.AboutComponent, Component: "inner.box/test.part.deep"}}
+
+	_, main := getMain(t, u, "/component/inner.box")
+	for _, want := range []string{
+		`inner.box <span class="badge bad">unhealthy</span></h1>`,
+		"it is broken",
+		`The problem is in <a href="/divvy/component/inner.box/test.part.deep">`,
+	} {
+		if !strings.Contains(main, want) {
+			t.Errorf("the page lacks %q:\n%s", want, main)
+		}
+	}
+	if _, main := getMain(t, u, "/component/inner.box/test.part.deep"); strings.Contains(main, "The problem is in") {
+		t.Error("the page of the component refers to itself")
 	}
 }
 

@@ -16,6 +16,7 @@ var iconPaths = map[string]string{
 	"graph":      "M1.5 6h4v4h-4zM10.5 1.5h4v4h-4zM10.5 10.5h4v4h-4zM5.5 8H8M10.5 3.5H8v9h2.5",
 	"clustering": "M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.5M4.5 11.25h.5",
 	"targets":    groupPath + "M8 5.5a2.5 2.5 0 1 0 0 5a2.5 2.5 0 1 0 0-5z",
+	"dropped":    "M1.75 2.5h12.5L9.5 8.25v5.25l-3-1.5V8.25z",
 	"logs":       "M3 1.75h6.5L13 5.25v9H3zM5.5 8h5M5.5 11h5",
 	"delivery":   "M14.25 1.75l-12.5 5l5 2.5l2.5 5zM6.75 9.25l3.5-3.5",
 	"volume":     "M2 14h12M4 11.5V8M8 11.5v-9M12 11.5v-6",

@@ -34,6 +34,7 @@ func navLinks() []navLink {
 		{"graph", "/graph", "Graph"},
 		{"clustering", "/clustering", "Clustering"},
 		{"targets", "/targets", "Targets"},
+		{"dropped", "/dropped", "Dropped"},
 		{"logs", "/logs", "Logs"},
 		{"delivery", "/delivery", "Delivery"},
 		{"volume", "/volume", "Volume"},

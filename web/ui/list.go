@@ -81,7 +81,7 @@ type pager struct {
 
 // newPager returns a pager with limit rows per page. matched is the number of rows after filtering.
 func (l pageURL) newPager(limit, matched, total int) pager {
-	offset := min(l.Offset(), max(0, matched-1))
+	offset := clampOffset(l.Offset(), limit, matched)
 	p := pager{First: min(offset+1, matched), Last: min(offset+limit, matched), Matched: matched, Total: total}
 	if offset > 0 {
 		p.Previous = l.With("offset", strconv.Itoa(max(0, offset-limit)))
@@ -90,6 +90,14 @@ func (l pageURL) newPager(limit, matched, total int) pager {
 		p.Next = l.With("offset", strconv.Itoa(p.Last))
 	}
 	return p
+}
+
+// clampOffset returns offset, or that of the last page if the list has become too short for it.
+func clampOffset(offset, limit, matched int) int {
+	if offset < matched {
+		return offset
+	}
+	return max(0, matched-1) / limit * limit
 }
 
 // visibleRows returns the rows that p shows.
@@ -107,6 +115,21 @@ func (l pageURL) selectOptions(name, all string, values []string) []selectOption
 	list := []selectOption{{"", all, l.Get(name) == ""}}
 	for _, v := range slices.Compact(slices.SortedFunc(slices.Values(values), compareNatural)) {
 		list = append(list, selectOption{v, v, l.Get(name) == v})
+	}
+	return list
+}
+
+// sortOptions returns the options for the parameter sort: the default order with the text first, and
+// pairs of a value and a text. The current order is always one of them.
+func (l pageURL) sortOptions(first string, pairs ...string) []selectOption {
+	current := l.Get("sort")
+	list := []selectOption{{"", first, current == ""}}
+	for pair := range slices.Chunk(pairs, 2) {
+		list = append(list, selectOption{pair[0], pair[1], pair[0] == current})
+	}
+
+	if !slices.ContainsFunc(list, func(o selectOption) bool { return o.Selected }) {
+		list = append(list, selectOption{current, current, true})
 	}
 	return list
 }

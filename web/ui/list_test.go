@@ -51,7 +51,8 @@ func TestPagerLinksToAdjacentPages(t *testing.T) {
 	f("/?offset=10", 25, pager{11, 20, 25, 99, "/?offset=0", "/?offset=20"})
 	f("/?offset=20&q=x", 25, pager{21, 25, 25, 99, "/?offset=10&q=x", ""})
 	f("/?offset=-3", 5, pager{1, 5, 5, 99, "", ""})
-	f("/?offset=700", 5, pager{5, 5, 5, 99, "/?offset=0", ""})
+	f("/?offset=700", 5, pager{1, 5, 5, 99, "", ""})
+	f("/?offset=30", 25, pager{21, 25, 25, 99, "/?offset=10", ""})
 }
 
 func TestNaturalOrderComparesNumbersByValue(t *testing.T) {

@@ -50,6 +50,10 @@ func (u *UI) logsModel(r *http.Request) (any, error) {
 	f := u.cfg.Fleet.Fleet(r.Context())
 	q := logQuery(l)
 	found, err := u.cfg.Fleet.Logs(r.Context(), q)
+	if offset := clampOffset(q.Offset, q.Limit, found.Sum.Sources); err == nil && offset != q.Offset {
+		q.Offset = offset
+		found, err = u.cfg.Fleet.Logs(r.Context(), q)
+	}
 	if err != nil {
 		return nil, pageErrorf(http.StatusBadRequest, "Logs cannot be listed: %s.", err)
 	}

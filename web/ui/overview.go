@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet"
@@ -36,7 +35,7 @@ const overviewProblems = 200
 func (u *UI) overviewModel(r *http.Request) (any, error) {
 	ctx := r.Context()
 	all := u.cfg.Pipeline.Components()
-	q := accounting.Query{Window: max(time.Minute, findMinWindow(all))}
+	q := accounting.Query{Window: findDefaultWindow(all)}
 
 	// Each poll waits for a silent node, so they run at the same time.
 	var signals traffic.Signals

@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // listProblems returns the problems, the worst first. They cover the fleet, or only this node if
@@ -82,6 +84,22 @@ func rankSeverity(s fleet.Severity) int {
 	return 2
 }
 
+// selectJob returns the search for the targets of a job; "" if the job is not known.
+func selectJob(job string) string {
+	if job == "" {
+		return ""
+	}
+	return "{job=" + strconv.Quote(job) + "}"
+}
+
+// findProblemHealth returns the health of the targets that a problem is about; "": any.
+func findProblemHealth(p fleet.Problem) string {
+	if p.Code == condition.TargetsDown {
+		return status.Down
+	}
+	return ""
+}
+
 // findProblemPath returns the path of the page with the details of a problem that is not about targets.
 func findProblemPath(p fleet.Problem) string {
 	switch {
@@ -125,16 +143,7 @@ func (l problemList) Effect() string {
 	return "The fleet needs attention."
 }
 
-// indexProblems returns the worst problem of each component.
-func indexProblems(sorted []fleet.Problem) map[string]fleet.Problem {
-	worst := map[string]fleet.Problem{}
-	for _, p := range slices.Backward(sorted) {
-		worst[p.Component] = p
-	}
-	return worst
-}
-
-// indexNestedProblems is like indexProblems, but a module also has the problems of its components.
+// indexNestedProblems returns the worst problem of each component. A module also has those of its components.
 func indexNestedProblems(sorted []fleet.Problem) map[string]fleet.Problem {
 	worst := map[string]fleet.Problem{}
 	for _, p := range slices.Backward(sorted) {

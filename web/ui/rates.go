@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -21,8 +22,13 @@ func findMinWindow(all []pipeline.ComponentState) time.Duration {
 	return min(window, accounting.MaxWindow)
 }
 
-// listTotals returns the data accounts by component. A module's accounts are the sums over its
-// components that send to one of its arguments.
+// findDefaultWindow returns the window of the rates on pages that offer no choice, so that they agree.
+func findDefaultWindow(all []pipeline.ComponentState) time.Duration {
+	return max(time.Minute, findMinWindow(all))
+}
+
+// listTotals returns the data accounts by component. Those of a module or a foreach are the sums
+// over its components that send out of it.
 func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) map[string][]accounting.Account {
 	totals := map[string][]accounting.Account{}
 	for _, b := range balances {
@@ -32,21 +38,30 @@ func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) ma
 		})
 	}
 
-	owners := map[string]string{} // by module
+	inside := map[string][]pipeline.ComponentState{} // by module
+	exists := map[string]bool{}
 	for _, c := range all {
-		for _, module := range c.ModuleIDs {
-			owners[module] = c.ID
-		}
+		inside[c.ModuleID] = append(inside[c.ModuleID], c)
+		exists[c.ID] = true
 	}
 
-	var outputs []accounting.Balance
-	for _, c := range all {
-		if c.ModuleID != "" && sendsOut(c) {
-			outputs = append(outputs, accounting.Balance{Component: owners[c.ModuleID], Totals: totals[c.ID]})
+	// An inner module has a longer ID, and must be summed first.
+	owners := slices.DeleteFunc(slices.Clone(all), func(c pipeline.ComponentState) bool { return len(c.ModuleIDs) == 0 })
+	slices.SortFunc(owners, func(a, b pipeline.ComponentState) int { return len(b.ID) - len(a.ID) })
+
+	for _, owner := range owners {
+		var outputs []accounting.Balance
+		for _, module := range owner.ModuleIDs {
+			for _, c := range inside[module] {
+				if sendsOut(c, exists) {
+					outputs = append(outputs, accounting.Balance{Totals: totals[c.ID]})
+				}
+			}
 		}
-	}
-	for _, b := range accounting.Merge([][]accounting.Balance{outputs}) {
-		totals[b.Component] = b.Totals
+
+		for _, sum := range accounting.Merge([][]accounting.Balance{outputs}) {
+			totals[owner.ID] = sum.Totals
+		}
 	}
 	return totals
 }
@@ -147,9 +162,21 @@ func findAttribute(body any, name string) reflect.Value {
 	return reflect.Value{}
 }
 
-// sendsOut reports whether a component of a module sends to one of its arguments.
-func sendsOut(c pipeline.ComponentState) bool {
-	return len(c.DataFlowTo) == 0 && slices.ContainsFunc(c.ReferencesTo, func(local string) bool {
-		return strings.HasPrefix(local, "argument.")
-	})
+// sendsOut reports whether a component of a module sends to one of its arguments or, from the template
+// of a foreach, to a component outside it. exists has the IDs of all components.
+func sendsOut(c pipeline.ComponentState, exists map[string]bool) bool {
+	usesArgument := false
+	for _, local := range c.ReferencesTo {
+		if slices.Contains(c.DataFlowTo, local) && !exists[path.Join(c.ModuleID, local)] {
+			return true
+		}
+		usesArgument = usesArgument || strings.HasPrefix(local, "argument.")
+	}
+
+	// The argument may be a setting. It is a destination if the component has one that is not in the module.
+	destinations := 1
+	if list := findAttribute(c.Arguments, "forward_to"); list.Kind() == reflect.Slice {
+		destinations = list.Len()
+	}
+	return usesArgument && destinations > len(c.DataFlowTo)
 }

@@ -40,7 +40,7 @@ func (u *UI) targetModel(r *http.Request) (any, error) {
 		return nil, pageErrorf(http.StatusBadRequest, "A target is identified by its component and its numeric key.")
 	}
 
-	d, err := u.cfg.Fleet.Detail(r.Context(), l.Get("component"), owner.Key(key))
+	d, err := u.cfg.Fleet.DetailOfCopy(r.Context(), l.Get("component"), owner.Key(key), l.Get("node"))
 	if err != nil {
 		return nil, pageErrorf(http.StatusNotFound, "%s.", capitalise(err.Error()))
 	}

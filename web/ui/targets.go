@@ -23,6 +23,7 @@ type targetsPage struct {
 	Components []selectOption
 	Owners     []selectOption
 	Healths    []selectOption
+	Orders     []selectOption
 	Filtered   bool        // a filter is active
 	Groups     []jobGroup  // the rows of the page
 	OtherJobs  []jobGroup  // the first jobs without a row on the page
@@ -59,6 +60,10 @@ func (u *UI) targetsModel(r *http.Request) (any, error) {
 		// It may be a part of a URL, such as module=http.
 		q.Matchers = l.Get("l")
 		q.Text = text
+		found, err = u.cfg.Fleet.Targets(r.Context(), q)
+	}
+	if offset := clampOffset(q.Offset, q.Limit, found.Matched); err == nil && offset != q.Offset {
+		q.Offset = offset
 		found, err = u.cfg.Fleet.Targets(r.Context(), q)
 	}
 
@@ -123,6 +128,8 @@ func listTargets(l pageURL, f fleet.Status, found targets.Page) targetsPage {
 	page.Components = l.selectOptions("component", "any", components)
 	page.Owners = l.selectOptions("owner", "any", owners)
 	page.Healths = l.selectOptions("health", "any", []string{status.Up, status.Down, status.Unknown})
+	page.Orders = l.sortOptions("health and job",
+		"url", "address", "owner", "node", "-duration", "longest scrape", "-samples", "most samples")
 
 	page.Counts = countLinks(l, found.Counts)
 	if found.Total > 0 {
@@ -178,6 +185,8 @@ type targetRow struct {
 	targets.Placement
 	Self  bool // this node scrapes it
 	Nodes int  // number of responding nodes
+
+	ShowsJob bool // no heading names its job
 }
 
 // ID returns an element ID that is independent of the row's position.
@@ -185,6 +194,15 @@ func (t targetRow) ID() string { return "target-" + t.Component + "-" + t.KeyTex
 
 // KeyText formats the key for URLs.
 func (t targetRow) KeyText() string { return strconv.FormatUint(uint64(t.Key), 10) }
+
+// Copy returns the node that identifies a target which is not clustered, since each node has its own
+// copy. It returns "" for a clustered target, whose link must survive a move.
+func (t targetRow) Copy() string {
+	if t.Clustered {
+		return ""
+	}
+	return t.Owner
+}
 
 // Name returns the instance label, or else the URL.
 func (t targetRow) Name() string { return cmp.Or(t.Labels.Get("instance"), t.URL) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/selector"
@@ -17,16 +18,21 @@ import (
 // droppedRows is the page size of the list of dropped targets.
 const droppedRows = 50
 
-// droppedPage lists the targets that the rules of a component drop on this node.
+// maxDroppedTraces limits the traces of a request, each of which has the labels after every rule.
+const maxDroppedTraces = 10_000
+
+// droppedPage lists the targets that rules drop on this node.
 type droppedPage struct {
 	Link       pageURL
 	Self       string
-	IsPartial  bool // discovery is shared
-	Component  string
+	IsPartial  bool   // discovery is shared
+	Component  string // "": all
 	Components []selectOption
 	Rules      []ruleCount // by which they were dropped
 	Rows       []relabelTrace
 	Pager      pager
+	Omitted    int // matches beyond maxDroppedTraces
+	Silent     []fleet.Silent
 }
 
 // A ruleCount is how many targets a rule dropped.
@@ -44,40 +50,72 @@ func (u *UI) relabellerIDs() []string {
 	return ids
 }
 
-// droppedModel returns the Dropped targets page. It defaults to the first relabelling component.
+// droppedModel returns the Dropped targets page of one component, or of all.
 func (u *UI) droppedModel(r *http.Request) (any, error) {
 	l := newPageURL(r)
 	ids := u.relabellerIDs()
 	id := l.Get("component")
-	if id == "" && len(ids) > 0 {
-		id = ids[0]
-	}
-
-	var traces []status.Relabelling
-	if relabeller, ok := u.cfg.Pipeline.ComponentAs[component.Relabeller](id); ok {
-		// Traces are computed for each request, and only for dropped targets.
-		traces = relabeller.Explain(func(_, after telemetry.Labels) bool { return after.IsEmpty() })
-	} else if id != "" {
+	if id != "" && !slices.Contains(ids, id) {
 		return nil, pageErrorf(http.StatusNotFound, "This node has no component %q that relabels targets.", id)
 	}
 
-	isPartial := slices.ContainsFunc(traces, func(t status.Relabelling) bool { return t.Before.Has(owner.PodHostLabel) })
+	local := u.traceDropped(id, parseDroppedSearch(l.Get("q")))
+	traces := local.traces
 
+	var found targets.Dropped
 	if peers, ok := u.cfg.Fleet.(dropFinder); ok && strings.TrimSpace(l.Get("q")) != "" {
-		found := peers.FindDroppedByPeers(r.Context(), fleet.DroppedQuery{Text: l.Get("q"), Limit: droppedRows})
-		ofPeers := slices.DeleteFunc(found.Targets, func(t status.Relabelling) bool { return t.Component != id })
+		found = peers.FindDroppedByPeers(r.Context(), fleet.DroppedQuery{Text: l.Get("q"), Limit: droppedRows})
+		ofPeers := slices.DeleteFunc(found.Targets, func(t status.Relabelling) bool { return id != "" && t.Component != id })
 		traces = slices.DeleteFunc(traces, func(t status.Relabelling) bool { return peers.IsReportedByPeer(t.Before) })
 		traces = append(traces, ofPeers...)
 	}
 
 	page := listDropped(l, traces)
-	page.IsPartial = isPartial
+	page.Pager.Total = max(page.Pager.Total, local.total)
+	page.Omitted = local.omitted
+	page.IsPartial = local.isPartial
+	page.Silent = found.Silent
 	page.Self = u.cfg.Self
 	page.Component = id
-	for _, c := range ids {
-		page.Components = append(page.Components, selectOption{c, c, c == id})
+	if len(ids) > 0 {
+		page.Components = l.selectOptions("component", "all", ids)
 	}
 	return page, nil
+}
+
+// droppedTraces holds the matches of a search among the targets that this node drops.
+type droppedTraces struct {
+	traces    []status.Relabelling
+	omitted   int  // further matches
+	total     int  // including the targets that do not match
+	isPartial bool // discovery is shared
+}
+
+// traceDropped searches the dropped targets of a component; "": of all.
+func (u *UI) traceDropped(id string, matches func(telemetry.Labels) bool) (d droppedTraces) {
+	matched := 0
+	isWanted := func(before, after telemetry.Labels) bool {
+		if before.IsEmpty() || !after.IsEmpty() {
+			return after.IsEmpty() // monitors ask with empty labels whether to compute their dropped targets
+		}
+
+		d.total++
+		d.isPartial = d.isPartial || before.Has(owner.PodHostLabel)
+		if !matches(before) {
+			return false
+		}
+
+		matched++
+		return matched <= maxDroppedTraces
+	}
+
+	for other, relabeller := range u.cfg.Pipeline.ComponentsAs[component.Relabeller]() {
+		if id == "" || id == other {
+			d.traces = append(d.traces, relabeller.Explain(isWanted)...)
+		}
+	}
+	d.omitted = max(0, matched-maxDroppedTraces)
+	return d
 }
 
 // listDropped filters, sorts and paginates the traces of dropped targets according to l.

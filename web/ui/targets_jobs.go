@@ -23,6 +23,8 @@ type jobGroup struct {
 	Name string
 	URL  string // of the list of its targets
 	Rows []targetRow
+
+	IsMixed bool // it has the rows of all jobs, and neither a name nor counts
 }
 
 // Total returns the number of its matching targets.
@@ -31,15 +33,28 @@ func (g jobGroup) Total() int { return g.Up + g.Down + g.Unknown }
 // Percent returns n as a percentage of its targets.
 func (g jobGroup) Percent(n int) string { return formatBarWidth(int64(n), int64(g.Total())) }
 
-// groupByJob sets the jobs of the page. Groups are in the order of their first rows.
+// groupByJob sets the jobs of the page. Groups are in the order of their first rows. They would undo
+// any order other than by health, so all rows are then in one group.
 func (p *targetsPage) groupByJob(f fleet.Status, found targets.Page) {
 	newGroup := func(job string) jobGroup {
 		link := p.Link.With("q", "{job="+strconv.Quote(job)+"}", "l", "")
 		return jobGroup{Counts: found.Jobs[job], Name: job, URL: link}
 	}
 
+	order := p.Link.Get("sort")
+	isMixed := order != "" && order != p.Link.defaultSort && len(found.Jobs) > 1
+	if isMixed && len(found.Targets) > 0 {
+		p.Groups = []jobGroup{{IsMixed: true}}
+	}
+
 	positions := map[string]int{}
 	for _, t := range found.Targets {
+		row := targetRow{Placement: t, Self: t.Owner == f.Asked, Nodes: len(f.Nodes), ShowsJob: isMixed}
+		if isMixed {
+			p.Groups[0].Rows = append(p.Groups[0].Rows, row)
+			continue
+		}
+
 		job := targets.NameJob(&t.Target)
 		if _, ok := positions[job]; !ok {
 			positions[job] = len(p.Groups)
@@ -47,7 +62,7 @@ func (p *targetsPage) groupByJob(f fleet.Status, found targets.Page) {
 		}
 
 		g := &p.Groups[positions[job]]
-		g.Rows = append(g.Rows, targetRow{Placement: t, Self: t.Owner == f.Asked, Nodes: len(f.Nodes)})
+		g.Rows = append(g.Rows, row)
 	}
 
 	var others []string
@@ -77,7 +92,8 @@ func (t targetRow) MoreChips() int { return max(len(t.listOtherLabels())-shownCh
 
 func (t targetRow) listOtherLabels() []labelPair {
 	return slices.DeleteFunc(labelPairs(t.Labels), func(l labelPair) bool {
-		return l.Name == model.JobLabel || (l.Name == model.InstanceLabel && t.isAddress(l.Value))
+		isInHeading := l.Name == model.JobLabel && !t.ShowsJob
+		return isInHeading || (l.Name == model.InstanceLabel && t.isAddress(l.Value))
 	})
 }
 

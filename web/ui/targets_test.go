@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +26,7 @@ func TestURLParametersBecomeTargetQuery(t *testing.T) {
 		want.Limit = targetRows
 		want.ByJob = true
 		u, fleet := loadFixture(t, "broken")
+		fleet.Found.Matched = 200
 		if code, main := getMain(t, u, "/targets"+query); code != 200 {
 			t.Errorf("%s: status %d: %s", query, code, main)
 		}
@@ -137,6 +140,70 @@ func manyTargets(b testing.TB, n int, clock *time.Time) *UI {
 	u, _ := loadFixture(b, "whole")
 	u.cfg.Fleet = reporter
 	return u
+}
+
+// listShownTargets returns the hosts of the rows of a Targets page, in order.
+func listShownTargets(main string) (hosts []string) {
+	for _, m := range regexp.MustCompile(`>http://([^:/]+)[^<]*</a>`).FindAllStringSubmatch(main, -1) {
+		hosts = append(hosts, m[1])
+	}
+	return hosts
+}
+
+func TestShortenedListShowsItsLastPage(t *testing.T) {
+	u := manyTargets(t, 60, new(noon))
+	_, main := getMain(t, u, "/targets?offset=500")
+	if shown := listShownTargets(main); len(shown) != 10 || !strings.Contains(main, "51–60 of 60") {
+		t.Errorf("the page shows %v:\n%s", shown, main)
+	}
+}
+
+func TestChosenOrderIsNotUndoneByJobs(t *testing.T) {
+	u, state := loadFixture(t, "whole")
+	state.Found = targets.Page{Total: 3, Matched: 3, Jobs: map[string]fleet.Counts{"api": {Up: 2}, "db": {Up: 1}}}
+	for i, job := range []string{"api", "db", "api"} {
+		target := status.Target{URL: fmt.Sprintf("http://h%d/", i), Job: job, Labels: labelsOf("job", job)}
+		state.Found.Targets = append(state.Found.Targets, targets.Placement{Target: target})
+	}
+
+	f := func(query string, showsJobs bool, want ...string) {
+		t.Helper()
+		_, main := getMain(t, u, "/targets"+query)
+		if got := listShownTargets(main); !slices.Equal(got, want) || strings.Contains(main, `<span>job="db"</span>`) != showsJobs {
+			t.Errorf("%s shows %v; want %v:\n%s", query, got, want, main)
+		}
+	}
+	f("", false, "h0", "h2", "h1")
+	f("?sort=health", false, "h0", "h2", "h1")
+	f("?sort=-samples", true, "h0", "h1", "h2")
+}
+
+func TestMovedTargetIsNotShownAsNeverScraped(t *testing.T) {
+	u, state := loadFixture(t, "whole")
+	moved := targets.Placement{Owner: "b", Previous: "a", Since: state.Status.At.Add(-5 * time.Second)}
+	state.Found = targets.Page{Total: 1, Matched: 1, Targets: []targets.Placement{moved}}
+	if _, main := getMain(t, u, "/targets"); strings.Contains(main, "never") || !strings.Contains(main, "moved from a") {
+		t.Errorf("the page shows:\n%s", main)
+	}
+}
+
+func TestDroppedPageSearchesAllComponents(t *testing.T) {
+	u := partsUI(t, "/divvy")
+	config := `test.part "a" { }` + "\n" + `test.part "b" { text = "drops" }` + "\n" + `test.part "c" { text = "drops" }`
+	if err := u.cfg.Pipeline.Load(map[string][]byte{"a.alloy": []byte(config)}); err != nil {
+		t.Fatal(err)
+	}
+
+	f := func(query, want string) {
+		t.Helper()
+		if _, main := getMain(t, u, "/dropped"+query); !strings.Contains(main, want) {
+			t.Errorf("%s lacks %q:\n%s", query, want, main)
+		}
+	}
+	f("", "1–24 of 24<")
+	f("?q=10.0.0.3", "1–2 of 2 matched of 24<")
+	f("?q=10.0.0.3&component=test.part.b", "1–1 of 1 matched of 12<")
+	f("?component=test.part.a", "No dropped targets.")
 }
 
 // Renders a page for 10,000 targets. The clock advances past the reporter's one-second cache in

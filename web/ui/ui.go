@@ -49,6 +49,7 @@ type Fleet interface {
 	Problems(ctx context.Context) []fleet.Problem
 	Targets(ctx context.Context, q fleet.TargetQuery) (targets.Page, error)
 	Detail(ctx context.Context, component string, key owner.Key) (targets.Detail, error)
+	DetailOfCopy(ctx context.Context, component string, key owner.Key, node string) (targets.Detail, error)
 	Events(ctx context.Context) []fleet.Event
 	Histories(ctx context.Context, node string) ([]report.History, error)
 	Logs(ctx context.Context, q fleet.LogQuery) (report.LogPage, error)
@@ -92,7 +93,7 @@ func (u *UI) pageRoutes() []pageRoute {
 		{"/clustering", "clustering", "clustering", u.clusteringModel},
 		{"/targets", "targets", "targets", u.targetsModel},
 		{"/target", "target", "targets", u.targetModel},
-		{"/dropped", "dropped", "targets", u.droppedModel},
+		{"/dropped", "dropped", "dropped", u.droppedModel},
 		{"/relabel", "relabel", "relabel", u.relabelModel},
 		{"/remotecfg/{rest...}", "refusal", "", u.remoteConfigModel},
 		{"/remotecfg", "refusal", "", u.remoteConfigModel},
