@@ -160,7 +160,7 @@ func TestLiveDataIsFilteredOnTheNode(t *testing.T) {
 				t.Errorf("%s: %d items, the last %q; want %d, %q", filter, len(items), got, count, last)
 			}
 		}
-		f("TARGET+20999", 1, "Target 20999: Open-Sesame") // the route masks it
+		f("TARGET+20999", 1, "Target 20999: Open-Sesame")                                             // the route masks it
 		f("target", 10_001, "(11010 more came faster than they can be shown; lower the sample rate)") // with the emitter's lines
 		f("open-s", 1, "")
 		f("me:hu", 1, "")
