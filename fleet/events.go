@@ -12,7 +12,25 @@ import (
 // become one event. Two deaths with a return between them are different changes, as are two returns
 // with a death between them.
 func MergeEvents(lists ...[]Event) []Event {
+	return mergeEvents(slices.Concat(lists...), (*Event).merge)
+}
+
+// UniteEvents is like MergeEvents for lists that may include the same observations, so it adds up no numbers.
+// It drops the deaths that their observer has retracted since.
+func UniteEvents(lists ...[]Event) []Event {
 	all := slices.Concat(lists...)
+	isolations := slices.DeleteFunc(slices.Clone(all), func(e Event) bool { return e.Kind != EventIsolated })
+
+	isRetracted := func(e Event) bool {
+		return e.Kind == EventDied && slices.ContainsFunc(isolations, func(i Event) bool {
+			return i.Seen == e.Seen && i.At.Sub(e.At).Abs() < isolationWindow
+		})
+	}
+	return mergeEvents(slices.DeleteFunc(all, isRetracted), (*Event).unite)
+}
+
+// mergeEvents changes all in place.
+func mergeEvents(all []Event, combine func(*Event, Event)) []Event {
 	slices.SortStableFunc(all, func(a, b Event) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Problem, b.Problem))
 	})
@@ -29,7 +47,7 @@ func MergeEvents(lists ...[]Event) []Event {
 		about := subject{e.Node, NormalizeEventKind(e.Kind)}
 		same := slices.IndexFunc(seen[about], func(i int) bool { return e.isDuplicateOf(&merged[i]) })
 		if same >= 0 {
-			merged[seen[about][same]].merge(e)
+			combine(&merged[seen[about][same]], e)
 			continue
 		}
 
@@ -47,21 +65,25 @@ func MergeEvents(lists ...[]Event) []Event {
 
 // merge adds another node's observation of the same event.
 func (e *Event) merge(other Event) {
-	isReturn := e.Kind == EventReturned || other.Kind == EventReturned
-
 	// Partial observations count different targets, so their numbers add up.
 	bothArePartial := e.IsPartial && other.IsPartial
 	if bothArePartial && e.Moved > 0 && other.Moved > 0 {
 		text := strings.TrimSuffix(e.Text, humanize.CountOf(e.Moved, "target"))
 		e.Moved += other.Moved
 		e.Text = text + humanize.CountOf(e.Moved, "target")
-	} else if other.Moved > e.Moved {
+	}
+	e.unite(other)
+}
+
+// unite keeps the more complete of two accounts of the same event.
+func (e *Event) unite(other Event) {
+	if other.Moved > e.Moved {
 		e.Moved = other.Moved
 		e.Text = other.Text
 		e.IsPartial = other.IsPartial
 	}
 
-	if isReturn {
+	if e.Kind == EventReturned || other.Kind == EventReturned {
 		e.Kind = EventReturned
 		e.Text = describeEvent(e)
 	}
@@ -88,5 +110,8 @@ func (e *Event) isDuplicateOf(other *Event) bool {
 	if e.Kind != EventDied && hasDate {
 		return e.Date.Equal(other.Date)
 	}
-	return e.Seen != other.Seen && e.At.Sub(other.At).Abs() < eventMergeWindow
+	if e.Seen == other.Seen {
+		return e.At.Equal(other.At) && (e.Kind != EventNote || e.Text == other.Text)
+	}
+	return e.At.Sub(other.At).Abs() < eventMergeWindow
 }

@@ -48,7 +48,7 @@ func TestProblemThatMovesHasOneStartAndOneEnd(t *testing.T) {
 	b.observe("b", nil, start.Add(4*time.Second))
 
 	var got []string
-	for _, e := range MergeEvents(a.listEvents(), b.listEvents()) {
+	for _, e := range MergeEvents(a.listEvents(start), b.listEvents(start)) {
 		got = append(got, fmt.Sprint(e.Kind, " ", e.At.Sub(start)))
 	}
 	if !slices.Equal(got, []string{"problem 0s", "resolved 4s"}) {

@@ -123,7 +123,7 @@ type Event struct {
 	At    time.Time `json:"at"`
 	Seen  string    `json:"seen"` // the observing node
 	Node  string    `json:"node"` // the affected node
-	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, isolated, returned, conflict, reloaded, refused, skipped, balanced, problem, resolved
+	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, isolated, returned, conflict, reloaded, refused, skipped, balanced, started, problem, resolved, note, unobserved
 	Text  string    `json:"text"`
 	Moved int       `json:"moved"`          // number of targets that changed owner; -1: not known
 	Date  time.Time `json:"date,omitzero"`  // effective time of the change of owners

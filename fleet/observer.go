@@ -110,9 +110,6 @@ func (o *Observer) Complete(n *Node, coverage []Coverage, drift []Drift) {
 // ListEvents returns the cluster events that this node has observed, the oldest first.
 func (o *Observer) ListEvents() []Event { return o.timeline.listEvents() }
 
-// ListProblemEvents returns the starts and ends of this node's problems, in any order.
-func (o *Observer) ListProblemEvents() []Event { return o.problemLog.listEvents() }
-
 // ListDeaths returns the deaths of the last DeathReportPeriod after which the node has not come back.
 func (o *Observer) ListDeaths() []Event { return listUnresolvedDeaths(o.ListEvents(), o.cfg.Now()) }
 

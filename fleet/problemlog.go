@@ -25,13 +25,14 @@ type problemLog struct {
 	open     map[string]Event // the starts, by Event.Problem
 	past     []Event          // pairs of a start and its end
 	observed time.Time
+	isClosed bool
 }
 
 // observe records the current problems of a node.
 func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Before(l.observed) { // a concurrent caller has a newer list
+	if l.isClosed || now.Before(l.observed) { // a concurrent caller may have a newer list
 		return
 	}
 
@@ -40,6 +41,9 @@ func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 		e := Event{At: ChooseEarlier(p.Since, now), Seen: node, Node: node, Kind: EventProblem, Moved: -1}
 		e.Text = string(p.Severity) + ": " + joinClauses(p.Component, p.Cause)
 		e.Problem = fmt.Sprintf("%s %s %s %s %s %d %s", p.Code, p.Component, p.Job, p.App, p.Endpoint, p.Status, p.Reason)
+		if p.Tenant != "" {
+			e.Problem += " " + p.Tenant
+		}
 		open[e.Problem] = cmp.Or(l.open[e.Problem], e)
 	}
 
@@ -57,10 +61,31 @@ func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 	l.observed = now
 }
 
-func (l *problemLog) listEvents() []Event {
+// listEvents returns the starts and ends of the problems that were not over before a time.
+func (l *problemLog) listEvents(since time.Time) (list []Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.AppendSeq(slices.Clone(l.past), maps.Values(l.open))
+
+	for pair := range slices.Chunk(l.past, 2) {
+		if !pair[1].At.Before(since) {
+			list = append(list, pair...)
+		}
+	}
+	return slices.AppendSeq(list, maps.Values(l.open))
+}
+
+// ListEventsSince returns the cluster events that this node has observed since a time, and the starts and
+// ends of its problems, in any order.
+func (o *Observer) ListEventsSince(since time.Time) []Event {
+	recent := slices.DeleteFunc(o.ListEvents(), func(e Event) bool { return e.At.Before(since) })
+	return append(recent, o.problemLog.listEvents(since)...)
+}
+
+// StopRecordingProblems must be called when the components begin to stop, which resolves no problem.
+func (o *Observer) StopRecordingProblems() {
+	o.problemLog.mu.Lock()
+	defer o.problemLog.mu.Unlock()
+	o.problemLog.isClosed = true
 }
 
 // recordProblems passes the problems that this node can judge by itself to the problemLog.

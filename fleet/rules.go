@@ -47,6 +47,7 @@ var rules = map[condition.Code]rule{
 	condition.TargetsDown:          {SeverityWarning, AboutTargets, runbookTargetsDown, nil},
 	condition.TargetSetAside:       {SeverityWarning, AboutComponent, runbookSetAside, nil},
 	condition.JobLost:              {SeverityWarning, AboutTargets, runbookJobLost, nil},
+	condition.JobChanged:           {SeverityNote, AboutComponent, runbookJobChanged, nil},
 	condition.TargetsUnowned:       {SeverityLost, AboutCluster, runbookUnowned, nil},
 	condition.TargetsMultiplyOwned: {SeverityWarning, AboutCluster, runbookMultiplyOwned, nil},
 	condition.TargetsDiffer:        {SeverityWarning, AboutCluster, runbookNodesDisagree, nil},

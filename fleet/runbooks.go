@@ -7,6 +7,7 @@ const (
 	runbookDataFails        = "runbooks#divvydatafails"
 	runbookDeadNode         = "runbooks#a-node-has-died"
 	runbookDisk             = "runbooks#divvydiskrefuses"
+	runbookJobChanged       = "runbooks#a-job-has-changed"
 	runbookJobLost          = "runbooks#a-job-has-vanished"
 	runbookDrift            = "runbooks#divvyclusterconfigurationdrift"
 	runbookDuplicated       = "runbooks#several-nodes-send-the-same-series"

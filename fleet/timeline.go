@@ -27,6 +27,10 @@ const (
 	EventRefused  = "refused"  // rejected an invalid configuration
 	EventSkipped  = "skipped"  // missed a slot that it owned
 	EventBalanced = "balanced" // gave up targets to balance the load
+
+	EventStarted    = "started"    // began to run without a cluster
+	EventNote       = "note"       // a job has vanished, gone quiet or multiplied
+	EventUnobserved = "unobserved" // the history has a gap
 )
 
 const (

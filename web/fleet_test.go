@@ -75,7 +75,7 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	f("status", 200, `"asked":"me"`)
 	f("node", 200, `"name":"me"`)
 	f("coverage", 200, `[]`)
-	f("events", 200, `[]`)
+	f("events", 200, `"kind":"unobserved"`)
 	f("targets", 200, `"matched":2`)
 	f("targets?q=h:1", 200, `"matched":1`)
 	f("targets?limit=1&offset=1", 200, `"offset":1`)

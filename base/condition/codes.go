@@ -27,6 +27,7 @@ const (
 	TargetsDuplicated    Code = "targets-duplicated"
 	TargetSetAside       Code = "target-set-aside"
 	JobLost              Code = "job-lost"
+	JobChanged           Code = "job-changed"
 	ScrapesSkipped       Code = "scrapes-skipped"
 )
 

@@ -25,7 +25,9 @@ import (
 //	{"want":"served"}               servedTargets
 //	{"want":"list","component":…}   []status.Target
 //	{"want":"past","component":…}   targetHistory
-//	{"want":"events"}               []fleet.Event
+//	{"want":"events","since":…}     []fleet.Event
+//	{"want":"record","since":…}     Record
+//	{"want":"jobs"}                 nodeJobs
 //	{"want":"brief"}                brief
 //	{"want":"book","component":…}   ownerTable
 //	{"want":"marks","component":…}  []mark
@@ -73,6 +75,8 @@ type Request struct {
 
 	BySignal bool `json:"bySignal,omitempty"` // with balance
 
+	Since time.Time `json:"since,omitzero"` // with events and record: earlier entries may be omitted
+
 	From    string        `json:"-"` // the requesting node; set by Serve
 	Timeout time.Duration `json:"-"` // of a poll; 0: Timeout
 }
@@ -110,6 +114,9 @@ const (
 	WantSurvey    = "survey"
 
 	WantFingerprints = "fingerprints"
+
+	WantRecord = "record"
+	WantJobs   = "jobs"
 )
 
 // A Recovery is the successful scrape that has ended an outage.

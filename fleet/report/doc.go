@@ -12,8 +12,9 @@
 //	targets   Local, Finder   this node's targets, and those of the fleet
 //	coverage  Monitor         whether each target has one owner, and all nodes one configuration
 //	traffic   Meter           items, series and their history
+//	history   Keeper          past events and problems, and the usual volume of jobs
 //
-// The Reporter itself assembles the status, and answers the queries about events, logs, the history of
+// The Reporter itself assembles the status, and answers the queries about logs, the history of
 // endpoints, live data, and the path of a series or a line. Run must be running for coverage, drift and
 // events to be current.
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
 	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/fleet/history"
 	"github.com/divvy-collector/divvy/fleet/poll"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/fleet/targets"
@@ -56,16 +57,16 @@ type Reporter struct {
 
 	Observer *fleet.Observer // this node's events and problems
 	Local    *targets.Local  // this node's targets
+	Keeper   *history.Keeper // the past of the fleet
 
 	cfg     Config
 	poller  *poll.Poller
 	monitor *coverage.Monitor
 	logs    *logReporter
 
-	nodes      poll.Cached[poll.Result[fleet.Node]]
-	jobs       poll.Cached[[]fleet.Job]
-	eventLists poll.Cached[[][]fleet.Event] // events of each node
-	refresh    chan struct{}                // signals Run to poll the nodes again
+	nodes   poll.Cached[poll.Result[fleet.Node]]
+	jobs    poll.Cached[[]fleet.Job]
+	refresh chan struct{} // signals Run to poll the nodes again
 }
 
 // New returns a Reporter. It sends no request until a method is called.
@@ -97,6 +98,7 @@ func New(cfg Config) *Reporter {
 	r.Finder = targets.NewFinder(r.Local, r.poller, r.Observer)
 	r.monitor = coverage.NewMonitor(cfg.Coverage, r.Local, r.poller)
 	r.Meter = traffic.NewMeter(cfg.Traffic, r.poller, r.Observer.HistoryView)
+	r.Keeper = r.newKeeper()
 	return r
 }
 
@@ -162,27 +164,13 @@ func (r *Reporter) buildStatus(polled poll.Result[fleet.Node]) fleet.Status {
 	f := fleet.NewStatus(r.cfg.Env, polled.Values(), polled.Silent)
 	f.Cluster = r.cfg.Cluster
 	r.monitor.AddToStatus(&f, polled)
-	f.Judge(slices.Concat(r.Duplicates().ListProblems(), f.ListOutdatedProblems())...)
+	f.Judge(slices.Concat(r.Duplicates().ListProblems(), f.ListOutdatedProblems(), r.Keeper.ListNotes())...)
 	return f
-}
-
-// Events returns the merged events of all nodes, oldest first.
-func (r *Reporter) Events(ctx context.Context) []fleet.Event {
-	lists := r.eventLists.Get(r.cfg.Now(), poll.CacheTTL, func() [][]fleet.Event {
-		return poll.All(poll.DetachContext(ctx), r.poller, poll.Request{Want: poll.WantEvents}, r.listLocalEvents).Values()
-	})
-	return fleet.MergeEvents(lists...)
-}
-
-// listLocalEvents returns the events that this node has observed.
-func (r *Reporter) listLocalEvents() []fleet.Event {
-	r.describeSelf()
-	return fleet.NonNil(append(r.Observer.ListEvents(), r.Observer.ListProblemEvents()...))
 }
 
 // Answer handles a peer's request and returns the encoded response. See Config.Ask.
 func (r *Reporter) Answer(ctx context.Context, peer string, body []byte) ([]byte, error) {
-	return poll.Serve(ctx, peer, body, r.handleRequest, r.Finder.Answer, r.monitor.Answer, r.Meter.Answer)
+	return poll.Serve(ctx, peer, body, r.handleRequest, r.Finder.Answer, r.monitor.Answer, r.Meter.Answer, r.Keeper.Answer)
 }
 
 // handleRequest returns the response to a request that no part handles.
@@ -190,8 +178,6 @@ func (r *Reporter) handleRequest(ctx context.Context, req poll.Request) (any, er
 	switch req.Want {
 	case poll.WantNode:
 		return r.Node(), nil
-	case poll.WantEvents:
-		return r.listLocalEvents(), nil
 	case poll.WantHistory:
 		return r.listLocalHistories(), nil
 	case poll.WantLogs:

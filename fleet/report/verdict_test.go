@@ -180,7 +180,7 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 				time.Sleep(interval)
 				a.Scrape(0)
 			}
-			events := a.Events(t.Context())
+			events := slices.DeleteFunc(a.Events(t.Context()), func(e fleet.Event) bool { return e.Kind == fleet.EventUnobserved })
 			if last := events[len(events)-1]; last.Kind != fleet.EventSkipped || !strings.HasSuffix(last.Text, "of http://10.0.0.0:9100/metrics") {
 				t.Errorf("the last event is %+v", last)
 			}

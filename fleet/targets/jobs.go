@@ -93,8 +93,8 @@ func (l *Local) CountJobs(sources []status.Source) []fleet.Job {
 	}))
 }
 
-// countOwned counts the targets that this node owns.
-func (l *Local) countOwned() jobTable {
+// ListOwned returns the targets that this node owns. The caller must not change them.
+func (l *Local) ListOwned() []*status.Target {
 	view := l.cfg.View.Load()
 	now := l.cfg.Now()
 	isOther := func(t *status.Target) bool { return !isOwnedBy(t, view, l.cfg.Self, now) }
@@ -105,7 +105,12 @@ func (l *Local) countOwned() jobTable {
 	if len(owned) < summary.load.Owned {
 		owned = slices.DeleteFunc(slices.Collect(l.loadInventory().allTargets), isOther)
 	}
+	return owned
+}
 
+// countOwned counts the targets that this node owns.
+func (l *Local) countOwned() jobTable {
+	owned := l.ListOwned()
 	apps := map[rowKey]string{}
 	for _, t := range owned {
 		apps[rowKey{component: t.Component, key: t.Key}] = ""

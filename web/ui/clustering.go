@@ -32,6 +32,8 @@ type clusteringView struct {
 	Timeline timeline
 	Events   []eventView // the latest first
 	Earlier  int         // events that are not shown
+
+	AllEvents string // URL of the page with all events
 }
 
 func (u *UI) clusteringModel(r *http.Request) (any, error) {
@@ -41,8 +43,12 @@ func (u *UI) clusteringModel(r *http.Request) (any, error) {
 
 	l := newPageURL(r)
 	f := u.cfg.Fleet.Fleet(r.Context())
-	isAboutProblem := func(e fleet.Event) bool { return e.Problem != "" }
-	v := newClusteringView(f, slices.DeleteFunc(u.cfg.Fleet.Events(r.Context()), isAboutProblem))
+	events := u.cfg.Fleet.Events(r.Context())
+	v := newClusteringView(f, events)
+	if l.Get("events") == "all" {
+		v.Events, v.Earlier = eventViews(events, len(events))
+	}
+	v.AllEvents = l.With("events", "all")
 	v.Backlogs = newBacklogList(l, f.Backlogs)
 	if l.Get("all") == "" {
 		v.All = l.With("all", "yes")
@@ -96,7 +102,7 @@ func newClusteringView(f fleet.Status, events []fleet.Event) clusteringView {
 
 	v.Sentence = coverageSentence(f)
 	v.Same = describeSameConfig(nodes)
-	v.Events, v.Earlier = eventViews(f.At, events)
+	v.Events, v.Earlier = eventViews(events, maxEvents)
 	return v
 }
 

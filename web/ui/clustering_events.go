@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -23,7 +24,24 @@ type eventView struct {
 
 // Anchor returns the element ID of the event's row, to which its timeline marker links.
 func (e eventView) Anchor() string {
-	return fmt.Sprintf("event-%d-%s-%s", e.At.UnixMilli(), e.Kind, e.Node)
+	id := fmt.Sprintf("event-%d-%s-%s", e.At.UnixMilli(), e.Kind, e.Node)
+	if !hasMarker(e.Event) { // several may have the same time and node
+		id += fmt.Sprintf("-%x", crc32.ChecksumIEEE([]byte(e.Problem+e.Text)))
+	}
+	return id
+}
+
+// hasMarker reports whether the timeline shows an event. It shows only the changes of nodes.
+func hasMarker(e fleet.Event) bool {
+	return e.Problem == "" && e.Kind != fleet.EventNote && e.Kind != fleet.EventUnobserved
+}
+
+// Words returns the text of the event, which for a problem is the same at its start and its end.
+func (e eventView) Words() string {
+	if e.Kind == fleet.EventResolved {
+		return "resolved " + e.Text
+	}
+	return e.Text
 }
 
 // MovedWords describes how many targets changed owner.
@@ -40,10 +58,10 @@ func (e eventView) MovedWords() string {
 
 // eventViews returns the latest events, the newest first, and how many there
 // are before them.
-func eventViews(now time.Time, events []fleet.Event) (latest []eventView, earlier int) {
+func eventViews(events []fleet.Event, limit int) (latest []eventView, earlier int) {
 	for _, e := range slices.Backward(events) {
-		if len(latest) == maxEvents {
-			return latest, len(events) - maxEvents
+		if len(latest) == limit {
+			return latest, len(events) - limit
 		}
 		latest = append(latest, eventView{e, eventTone(e.Kind)})
 	}
@@ -53,11 +71,11 @@ func eventViews(now time.Time, events []fleet.Event) (latest []eventView, earlie
 // eventTone returns the tone for an event kind.
 func eventTone(kind string) string {
 	switch kind {
-	case "joined", "returned":
+	case "joined", "returned", "resolved":
 		return "good"
-	case "died", "fenced", "aside", "isolated", "conflict", "refused":
+	case "died", "fenced", "aside", "isolated", "conflict", "refused", "problem":
 		return "bad"
-	case "joining", "leaving", "left", "skipped":
+	case "joining", "leaving", "left", "skipped", "unobserved":
 		return "busy"
 	default:
 		return "dim"
@@ -96,7 +114,7 @@ func newTimeline(f fleet.Status, events []fleet.Event) timeline {
 	// Nodes that have left keep a row while they have events in the window.
 	byNode := map[string][]fleet.Event{}
 	for _, e := range events {
-		if e.At.After(start) && !e.At.After(f.At) {
+		if hasMarker(e) && e.At.After(start) && !e.At.After(f.At) {
 			byNode[e.Node] = append(byNode[e.Node], e)
 		}
 	}
@@ -135,6 +153,13 @@ func historyStart(f fleet.Status, events []fleet.Event) time.Time {
 	}
 	if len(events) > 0 && events[0].At.Before(first) {
 		first = events[0].At
+	}
+
+	// No bar may cross a time that no node has observed.
+	for _, e := range events {
+		if e.Kind == fleet.EventUnobserved && e.Node == "" {
+			first = e.At
+		}
 	}
 
 	if start := f.At.Add(-timelineWindow); first.Before(start) {
@@ -179,6 +204,7 @@ func newTimelineRow(name string, n fleet.Node, events []fleet.Event, known timeR
 		x := toX(e.At)
 		l.Marks = append(l.Marks, eventMarker{x, eventView{e, eventTone(e.Kind)}})
 
+		x = max(x, toX(known.from))
 		switch served, known := servesAfter(e.Kind); {
 		case !known:
 		case served && on < 0:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -34,6 +35,7 @@ func newEvents(s *session) *cobra.Command {
 		Short: "List changes of nodes and configurations, and the start and end of problems",
 		Long: "List the cluster events that all nodes recorded, oldest first: nodes that joined, left, died\n" +
 			"or came back, configurations that were loaded or rejected, and problems that started or were resolved.\n" +
+			"A row of the kind unobserved shows where the history begins, or has a gap.\n" +
 			"MOVED is how many targets changed owner. Times are in UTC.",
 		Example: "  divvy fleet events --since 1h\n  divvy fleet events --follow",
 		Args:    requireArgs(0, "no arguments"),
@@ -68,7 +70,7 @@ func (e *eventsCommand) run(ctx context.Context) error {
 	case e.json:
 		return exitFailed(json.NewEncoder(e.Out).Encode(selected.rawMessages()))
 	default:
-		e.showTable(resp.at, selected)
+		e.showTable(resp.at, got)
 	}
 	if !e.follow {
 		return nil
@@ -80,10 +82,15 @@ func (e *eventsCommand) run(ctx context.Context) error {
 	return nil
 }
 
-func (e *eventsCommand) showTable(now time.Time, selected eventList) {
+func (e *eventsCommand) showTable(now time.Time, all eventList) {
+	selected := all.filterRecent(now, e.since)
 	p := e.newPrinter()
-	if len(selected) == 0 {
-		p.printLine("nothing has happened%s", describeWindow(e.since))
+	switch {
+	case len(selected) == 0 && all.hasKnownStart(): // a gap would be among the selected events
+		p.printLine("nothing has happened in the last %s", formatDuration(e.since))
+		return
+	case len(selected) == 0:
+		p.printLine("no events are known, and the node does not say since when it has observed them")
 		return
 	}
 
@@ -92,14 +99,6 @@ func (e *eventsCommand) showTable(now time.Time, selected eventList) {
 		t.addRow(eventRow(now, n.Event)...)
 	}
 	t.write(p)
-}
-
-// describeWindow describes the period that --since selects.
-func describeWindow(since time.Duration) string {
-	if since == 0 {
-		return " that nodes remember"
-	}
-	return " in the last " + formatDuration(since)
 }
 
 // eventColumns returns the columns for eventRow.
@@ -178,7 +177,7 @@ func (e *eventsCommand) showRows(now time.Time, selected eventList) {
 	p := e.newPrinter()
 	for _, n := range selected {
 		row := eventRow(now, n.Event)
-		kind := p.applyStyle(row[3].style, sanitiseLine(fmt.Sprintf("%-9s", row[3].text)))
+		kind := p.applyStyle(row[3].style, sanitiseLine(fmt.Sprintf("%-10s", row[3].text)))
 		p.printRaw(fmt.Sprintf("%s  %-12s  %s  %6s  %s",
 			row[0].text, sanitiseLine(row[2].text), kind, row[4].text, sanitiseLine(row[5].text)))
 	}
@@ -206,7 +205,16 @@ type eventKey struct {
 }
 
 func (e rawEvent) key() eventKey {
+	// Each response has a new time for a silent node, and for the beginning of a full history.
+	if e.Kind == fleet.EventUnobserved && e.Problem == "" {
+		return eventKey{node: e.Node, kind: e.Kind, text: e.Text}
+	}
 	return eventKey{e.At.UnixNano(), e.Node, e.Kind, e.Text}
+}
+
+// hasKnownStart reports whether the list shows its gaps, which that of a node up to 0.6.0 does not.
+func (l eventList) hasKnownStart() bool {
+	return slices.ContainsFunc(l, func(e rawEvent) bool { return e.Kind == fleet.EventUnobserved })
 }
 
 // filterRecent returns the events of the last window, or all events if window is 0.

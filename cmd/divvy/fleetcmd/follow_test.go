@@ -67,8 +67,8 @@ func TestFollowListsEachEventOnce(t *testing.T) {
 	}
 	want := `TIME          AGO     NODE  EVENT   MOVED
 11:59:00 UTC  1m ago  a     joined      1  a serves
-11:59:00 UTC  b             joined          1  b serves
-11:59:00 UTC  c             joined          1  c serves
+11:59:00 UTC  b             joined           1  b serves
+11:59:00 UTC  c             joined           1  c serves
 `
 	if got := out.text.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

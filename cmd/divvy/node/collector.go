@@ -314,6 +314,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	}()
 
 	c.removeHistory()
+	c.restoreRecord()
 
 	var background, workers sync.WaitGroup
 	background.Go(func() { c.pipeline.RecordBalances(gossip) })
@@ -338,6 +339,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	})
 	workers.Go(func() { c.output.forwarder.Run(work) })
 	workers.Go(func() { c.writeCheckpoints(work) })
+	workers.Go(func() { c.reporter.KeepHistory(work) })
 	workers.Go(func() { c.loader.remote.Run(ctx) })
 
 	c.log.Info("divvy is running", "addr", c.Addr(), "path", c.path)

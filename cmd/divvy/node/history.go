@@ -34,6 +34,9 @@ func (c *Collector) writeCheckpoints(ctx context.Context) {
 		if err := c.writeHistory(c.reporter.EncodeCheckpoint); err != nil {
 			c.log.Debug("checkpoint of the overview not saved", "err", err)
 		}
+		if err := c.writeRecord(); err != nil {
+			c.log.Debug("checkpoint of the events not saved", "err", err)
+		}
 	}
 }
 
@@ -41,6 +44,9 @@ func (c *Collector) writeCheckpoints(ctx context.Context) {
 func (c *Collector) saveHistory() {
 	if err := c.writeHistory(c.reporter.EncodeHistory); err != nil {
 		c.log.Info("history of the overview not saved", "err", err)
+	}
+	if err := c.writeRecord(); err != nil {
+		c.log.Info("history of events not saved", "err", err)
 	}
 }
 
