@@ -110,6 +110,8 @@ func (c *comparison) isSame(old, p fleet.Problem) bool {
 		return old.Endpoint == p.Endpoint
 	case c.findName(old.Component) != c.findName(p.Component), c.findName(old.Job) != c.findName(p.Job), old.App != p.App:
 		return false
+	case old.Tenant != "" && old.Tenant != p.Tenant: // an older baseline names none
+		return false
 	case old.Runbook == "" || p.Runbook == "": // up to 0.3.0
 		return old.About == p.About
 	case old.Code == "" || p.Code == "": // 0.4.0
