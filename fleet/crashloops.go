@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 )
 
-// A node reports its own crash loop only if its disk has kept the earlier crashes. Otherwise its peers have
-// seen them. The thresholds are those of package quarantine.
+// A node reports its own crash loop only while it runs, and only if its disk or a peer's has recorded the earlier
+// processes. Its peers see the deaths in any case. The thresholds are those of package quarantine.
 const (
 	minCrashes      = 3
 	crashLoopPeriod = 30 * time.Minute

@@ -222,19 +222,19 @@ func TestProblemsAreRefreshedInBackground(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() { defer close(ended); a.Run(ctx) }()
-		if first := a.Problems(t.Context()); len(first) == 0 {
+		if first := a.RecentStatus(t.Context()).Problems; len(first) == 0 {
 			t.Error("a silent node is not reported")
 		}
 		w.Nodes["c"].Stopped.Store(false)
 		for range 5 {
 			time.Sleep(3 * time.Second)
 			begin := time.Now()
-			a.Problems(t.Context())
+			a.RecentStatus(t.Context())
 			if took := time.Since(begin); took != 0 {
 				t.Errorf("verdict took %s", took)
 			}
 		}
-		if last := a.Problems(t.Context()); len(last) != 0 {
+		if last := a.RecentStatus(t.Context()).Problems; len(last) != 0 {
 			t.Errorf("the problems were not refreshed after all nodes responded: %+v", last)
 		}
 		cancel()

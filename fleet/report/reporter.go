@@ -142,9 +142,6 @@ func (r *Reporter) Fleet(ctx context.Context) fleet.Status {
 	return r.buildStatus(polled)
 }
 
-// Problems returns the problems of RecentStatus.
-func (r *Reporter) Problems(ctx context.Context) []fleet.Problem { return r.RecentStatus(ctx).Problems }
-
 // RecentStatus returns the status of the fleet from the last poll. It waits for a new poll only if
 // the last one is at least six seconds old.
 func (r *Reporter) RecentStatus(ctx context.Context) fleet.Status {

@@ -125,12 +125,12 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 			for time.Since(since) < 15*time.Second {
 				set()
 				if time.Since(since) == queriedAfter {
-					a.Problems(t.Context())
+					a.RecentStatus(t.Context())
 				}
 				time.Sleep(500 * time.Millisecond)
 			}
 			set()
-			got := a.Problems(t.Context())
+			got := a.RecentStatus(t.Context()).Problems
 			if len(got) != 1 || got[0].About != fleet.AboutDelivery || !strings.Contains(got[0].Text, want) {
 				t.Errorf("problems: %+v; want %+v", got, want)
 			}

@@ -37,8 +37,8 @@ type storedFleet struct {
 	lastQuery *fleet.TargetQuery
 }
 
-func (s *storedFleet) Fleet(context.Context) fleet.Status       { return s.Status }
-func (s *storedFleet) Problems(context.Context) []fleet.Problem { return s.Status.Problems }
+func (s *storedFleet) Fleet(context.Context) fleet.Status        { return s.Status }
+func (s *storedFleet) RecentStatus(context.Context) fleet.Status { return s.Status }
 
 func (s *storedFleet) Targets(_ context.Context, q fleet.TargetQuery) (targets.Page, error) {
 	s.lastQuery = &q

@@ -80,7 +80,7 @@ func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler
 		}
 
 		// The model may have polled the nodes, and the banner must not be older than the page.
-		f.Problems = newProblemList(u.listProblems(r.Context()), bannerProblems)
+		f.Problems = newProblemList(u.fetchRecentStatus(r.Context()), bannerProblems)
 
 		code := http.StatusOK
 		p := tmpl

@@ -49,7 +49,7 @@ func (u *UI) overviewModel(r *http.Request) (any, error) {
 	problems := sortProblems(fleet.Problems)
 	p := overviewPage{
 		Cluster:  fleet.Cluster,
-		Problems: newProblemList(problems, overviewProblems),
+		Problems: newProblemList(fleet, overviewProblems),
 		Summary:  summarizeFleet(fleet),
 		Notes:    listNotes(fleet),
 		Signals:  signals,
@@ -69,9 +69,10 @@ func (u *UI) fetchFleet(ctx context.Context) fleet.Status {
 		return u.cfg.Fleet.Fleet(ctx)
 	}
 	return fleet.Status{
-		Asked:    u.cfg.Self,
-		Nodes:    []fleet.Node{{Name: u.cfg.Self, Stage: "serving"}},
-		Problems: u.listProblems(ctx),
+		Asked:      u.cfg.Self,
+		Nodes:      []fleet.Node{{Name: u.cfg.Self, Stage: "serving"}},
+		Problems:   u.listOwnProblems(),
+		Unexamined: []string{"only the health of components is known"},
 	}
 }
 

@@ -211,3 +211,14 @@ func TestNotesHaveARunbookAndAreNoProblems(t *testing.T) {
 	_, main := getMain(t, u, "/")
 	checkInOrder(t, main, "All is well", "1 note", "fewer lines", `href="/divvy/docs/runbooks#volume"`)
 }
+
+func TestFleetThatWasNotExaminedIsNotCalledWell(t *testing.T) {
+	u, state := loadFixture(t, "whole")
+	state.Status.Assessment = fleet.Assessment{Unexamined: []string{"c is silent", "w is idle"}}
+
+	page := getPage(u, "/divvy/").Body.String()
+	checkInOrder(t, page, "strip unknown", "verdict unknown", "Not everything was examined", "but c is silent; w is idle.")
+	if strings.Contains(page, "All is well") {
+		t.Error("the page says that all is well")
+	}
+}

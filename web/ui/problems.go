@@ -15,13 +15,21 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// listProblems returns the problems, the worst first. They cover the fleet, or only this node if
-// Config.Fleet is nil.
+// listProblems returns the problems of fetchRecentStatus, the worst first.
 func (u *UI) listProblems(ctx context.Context) []fleet.Problem {
-	if u.cfg.Fleet != nil {
-		return sortProblems(u.cfg.Fleet.Problems(ctx))
-	}
+	return sortProblems(u.fetchRecentStatus(ctx).Problems)
+}
 
+// fetchRecentStatus is like fetchFleet, but rarely waits for the nodes.
+func (u *UI) fetchRecentStatus(ctx context.Context) fleet.Status {
+	if u.cfg.Fleet != nil {
+		return u.cfg.Fleet.RecentStatus(ctx)
+	}
+	return u.fetchFleet(ctx)
+}
+
+// listOwnProblems returns the problems that this node knows without Config.Fleet.
+func (u *UI) listOwnProblems() []fleet.Problem {
 	var list []fleet.Problem
 	for _, text := range u.cfg.Notices() {
 		list = append(list, fleet.Problem{Text: text})
@@ -120,13 +128,18 @@ type problemList struct {
 	Count int
 	First []fleet.Problem // may be folded and truncated
 	More  int             // the number of omitted rows
+
+	fleet.Assessment
 }
 
-// newProblemList returns a list that shows at most limit problems.
-func newProblemList(all []fleet.Problem, limit int) problemList {
-	rows := fleet.FoldProblems(all)
+// IsWell reports whether the fleet has no problem, and all of it was examined.
+func (l problemList) IsWell() bool { return l.State == fleet.StateWell }
+
+// newProblemList returns a list that shows at most limit problems of f.
+func newProblemList(f fleet.Status, limit int) problemList {
+	rows := fleet.FoldProblems(sortProblems(f.Problems))
 	shown := min(len(rows), limit)
-	return problemList{Count: len(all), First: rows[:shown], More: len(rows) - shown}
+	return problemList{Count: len(f.Problems), First: rows[:shown], More: len(rows) - shown, Assessment: f.Assessment}
 }
 
 // Severity returns the worst severity. The list must not be empty.

@@ -46,7 +46,7 @@ type Config struct {
 // A Fleet provides the state of all nodes. It is implemented by *report.Reporter.
 type Fleet interface {
 	Fleet(ctx context.Context) fleet.Status
-	Problems(ctx context.Context) []fleet.Problem
+	RecentStatus(ctx context.Context) fleet.Status
 	Targets(ctx context.Context, q fleet.TargetQuery) (targets.Page, error)
 	Detail(ctx context.Context, component string, key owner.Key) (targets.Detail, error)
 	DetailOfCopy(ctx context.Context, component string, key owner.Key, node string) (targets.Detail, error)
