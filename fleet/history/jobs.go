@@ -16,6 +16,9 @@ const (
 	// changeFactor finds a tenfold change in spite of the error of a measurement.
 	changeFactor = 8
 
+	// outlierFactor is beyond the noise of a steady job.
+	outlierFactor = 1.5
+
 	// minVolume is in series, or lines per second. A quiet log multiplies with every stack trace.
 	minVolume = 10
 
@@ -196,7 +199,15 @@ func (j *jobState) acceptSample(s sample) {
 	}
 
 	j.Samples = min(j.Samples+1, maxSamples)
-	j.Usual += (volume - j.Usual) / float64(j.Samples)
+	weight := 1 / float64(j.Samples)
+
+	// A change arrives over a scrape interval, and its first samples must not become a short history's mean.
+	isOutlier := volume > outlierFactor*j.Usual || volume < j.Usual/outlierFactor
+	if isOutlier && j.Samples > minLogSamples {
+		weight = 1 / float64(maxSamples)
+	}
+
+	j.Usual += weight * (volume - j.Usual)
 	j.acceptInputs(s)
 }
 

@@ -109,6 +109,12 @@ func (k *Keeper) AddEvent(kind, text string) {
 	k.add(newRecord(e.At, []fleet.Event{e}))
 }
 
+func (k *Keeper) loadRecord() Record {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.record
+}
+
 // add merges other into the Record, and returns the result.
 func (k *Keeper) add(other Record) Record {
 	k.mu.Lock()
@@ -134,11 +140,7 @@ func (k *Keeper) observeSelf() Record {
 }
 
 // ListNotes returns a note for each job that has recently vanished, gone quiet or multiplied.
-func (k *Keeper) ListNotes() []fleet.Problem {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.record.Jobs.listNotes(k.cfg.Now())
-}
+func (k *Keeper) ListNotes() []fleet.Problem { return k.loadRecord().Jobs.listNotes(k.cfg.Now()) }
 
 // ListEvents polls all nodes, and returns the history of the fleet, the oldest event first. Events of
 // the kind fleet.EventUnobserved show what it lacks.
@@ -258,6 +260,12 @@ func (k *Keeper) tryFetchRecord(ctx context.Context, p fleet.Peer) bool {
 		req.Since = k.cfg.Now().Add(-recentSpan)
 	}
 	record, err := poll.Send[Record](ctx, k.poller, p, req)
+
+	// The peer may have learnt of an earlier time, which must not seem observed without its entries.
+	if err == nil && !k.loadRecord().hasObserved(record.Observed, req.Since) {
+		req.Since = time.Time{}
+		record, err = poll.Send[Record](ctx, k.poller, p, req)
+	}
 	if err != nil {
 		k.setFetched(p, time.Time{})
 		return false

@@ -179,6 +179,27 @@ func TestRestoredHistoryShowsTheDowntime(t *testing.T) {
 	})
 }
 
+// The fields of this record must stay readable in every later build.
+const recordOfVersion1 = `{"version":1,
+"events":[{"at":"1999-12-31T22:10:00Z","seen":"c","node":"c","kind":"reloaded","text":"reload of c","moved":-1}],
+"problems":[{"start":{"at":"1999-12-31T22:20:00Z","kind":"problem","problem":"p","text":"down"},"resolved":"1999-12-31T22:30:00Z"}],
+"observed":[{"from":"1999-12-31T22:00:00Z","to":"1999-12-31T23:00:00Z"}],
+"jobs":{"from":"1999-12-31T22:00:00Z","at":"1999-12-31T23:00:00Z",
+"states":[{"name":"cart","seen":"1999-12-31T23:00:00Z","inputs":6,"usual":600,"samples":240}]}}`
+
+func TestHistoryThatArrivesLateReachesAllNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, "a", "b")
+		time.Sleep(time.Second) // b has fetched the whole record of a
+		if err := c.Nodes["a"].load().Restore([]byte(recordOfVersion1)); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(time.Minute)
+		c.Nodes["b"].checkEvents(t, beginning, "reload of c", "down", "down", "no node has a record of the 1 h", "job cart vanished")
+	})
+}
+
 func TestRestoreRejectsOtherFormats(t *testing.T) {
 	for _, data := range []string{"", `{"version":1,"events":[`, `{}`, `{"version":2,"events":[{"text":"x"}]}`} {
 		k := fleettest.NewCluster(t, newTestNode, "a").Nodes["a"].load()

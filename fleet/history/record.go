@@ -165,6 +165,16 @@ func (r Record) selectSince(since time.Time) Record {
 	return r
 }
 
+// hasObserved reports whether r covers the parts of some periods that precede a time.
+func (r Record) hasObserved(periods []period, before time.Time) bool {
+	isMissing := func(p period) bool {
+		end := fleet.ChooseEarlier(p.To, before)
+		covers := func(own period) bool { return !own.From.After(p.From) && !own.To.Before(end) }
+		return p.From.Before(before) && !slices.ContainsFunc(r.Observed, covers)
+	}
+	return !slices.ContainsFunc(periods, isMissing)
+}
+
 // listEvents returns r as events, the oldest first. polled is the time of the last poll of all nodes.
 func (r Record) listEvents(polled time.Time) []fleet.Event {
 	list := r.listGaps()
