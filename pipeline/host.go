@@ -35,6 +35,7 @@ type instanceHost struct {
 func (h *instanceHost) newInstance(n *node) *instance {
 	flow := live.NewFlow()
 	flow.Ledger().SetRole(n.Kind.Role)
+	flow.Ledger().SetIrregular(n.Kind.Traits.Has(component.IsIrregular))
 
 	return &instance{
 		host:   h,

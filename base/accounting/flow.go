@@ -31,6 +31,8 @@ type Flow struct {
 
 	// IsSettling is true until the items of the current configuration have been measured.
 	IsSettling bool `json:"settling,omitempty"`
+
+	IsIrregular bool `json:"irregular,omitempty"` // see Ledger.SetIrregular
 }
 
 // A Level describes the input or the output of a component.
@@ -49,6 +51,10 @@ func (l *Ledger) SetInterval(interval time.Duration) {
 	defer l.mu.Unlock()
 	l.interval = interval
 }
+
+// SetIrregular records whether the items come only when something happens. They then have no usual rate, and
+// are never expected. It must be called before l is shared.
+func (l *Ledger) SetIrregular(isIrregular bool) { l.isIrregular = isIrregular }
 
 func (a *account) countInput(t time.Time) int64 { return a.history.findCounts(t).In() }
 
@@ -81,6 +87,10 @@ func (l *Ledger) updateMetersLocked(a *account) {
 	}
 	a.in.update(a.countInput, l.recorded, findLatest(l.reloaded, a.expected))
 	a.out.update(a.newOutputCounter(l.role), l.recorded, l.reloaded)
+
+	if l.isIrregular {
+		a.in.usual, a.out.usual = 0, 0
+	}
 }
 
 // ListFlows returns the rates of the component with the given ID. changed is when the node started or
@@ -103,19 +113,21 @@ func (l *Ledger) ListFlows(id string, changed time.Time) (list []Flow) {
 	for _, a := range l.totals {
 		if a.unit != Targets {
 			list = append(list, Flow{
-				Component:  id,
-				Role:       l.role,
-				Unit:       a.unit,
-				In:         a.in.describe(a.countInput, start, l.recorded),
-				Out:        a.out.describe(a.newOutputCounter(l.role), start, l.recorded),
-				Lost:       roundRate(counter(a.countLost).computeRate(lossStart, l.recorded)),
-				IsSettling: isSettling(a.in.interval),
+				Component:   id,
+				Role:        l.role,
+				Unit:        a.unit,
+				In:          a.in.describe(a.countInput, start, l.recorded),
+				Out:         a.out.describe(a.newOutputCounter(l.role), start, l.recorded),
+				Lost:        roundRate(counter(a.countLost).computeRate(lossStart, l.recorded)),
+				IsSettling:  isSettling(a.in.interval),
+				IsIrregular: l.isIrregular,
 			})
 		}
 	}
 
 	if len(list) == 0 {
-		return []Flow{{Component: id, Role: l.role, IsSettling: l.role.IsSource() && isSettling(l.interval)}}
+		isAwaited := l.role.IsSource() && isSettling(l.interval)
+		return []Flow{{Component: id, Role: l.role, IsSettling: isAwaited, IsIrregular: l.isIrregular}}
 	}
 	return list
 }

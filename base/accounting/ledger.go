@@ -12,9 +12,10 @@ import (
 // A Ledger holds the accounts of one component. It is safe for concurrent use, and a nil Ledger
 // counts nothing.
 type Ledger struct {
-	started    time.Time
-	role       Role
-	conditions condition.Set
+	started     time.Time
+	role        Role
+	isIrregular bool // see SetIrregular
+	conditions  condition.Set
 
 	mu       sync.Mutex
 	totals   []*account

@@ -210,7 +210,7 @@ func listReceiverKinds() []*kind {
 			name:        "otelcol.receiver.k8sobjects",
 			reader:      newObjectsFactory,
 			check:       checkObjects,
-			traits:      kinds.OnlyReads,
+			traits:      kinds.OnlyReads | kinds.IsIrregular,
 			isClient:    true,
 			isSingleton: true,
 		},

@@ -15,12 +15,14 @@ type comparison struct {
 	before, after *fleet.Status
 	removed       []string // see Compare
 
-	names map[string]string // see findName
-	rates fleet.FlowTable   // by name
+	names     map[string]string // see findName
+	irregular []string          // see isIrregular
+	rates     fleet.FlowTable   // by name
 }
 
 func newComparison(before, after *fleet.Status) *comparison {
 	c := &comparison{before: before, after: after, names: matchRenamed(before, after)}
+	c.irregular = c.listIrregular()
 	c.rates = c.sumRates()
 	return c
 }

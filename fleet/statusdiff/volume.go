@@ -87,6 +87,12 @@ func (c *comparison) sumRates() fleet.FlowTable {
 		s.Out.After += f.Out.Settled
 		s.Lost.After += f.Lost
 	}
+
+	for _, s := range t {
+		if c.isIrregular(s.Component) { // only its losses are compared
+			s.In, s.Out = fleet.FlowShift{}, fleet.FlowShift{}
+		}
+	}
 	return t
 }
 
@@ -102,7 +108,7 @@ func (c *comparison) listVolumeProblems() (list []fleet.Problem, pending []strin
 		id := change.Component
 		isListed := slices.ContainsFunc(list, func(p fleet.Problem) bool { return p.Component == id })
 		switch {
-		case isListed, c.isExplainedByRemoval(change):
+		case isListed, c.isExplainedByRemoval(change), c.followsIrregular(change):
 		case !exists[id] && mayBeRemoved(change.FlowSubject):
 		case change.After > change.Before && c.isUnderstated(change.FlowSubject):
 		case exists[id] && c.mayBePausing(change):

@@ -21,9 +21,10 @@ const (
 
 // The behaviour of a component.
 const (
-	Discovers Traits = 1 << (iota + 16) // finds targets with a service discovery
-	Scrapes                             // scrapes targets
-	Defers                              // may forward its items later, or as part of other items
+	Discovers   Traits = 1 << (iota + 16) // finds targets with a service discovery
+	Scrapes                               // scrapes targets
+	Defers                                // may forward its items later, or as part of other items
+	IsIrregular                           // has items only when something happens, so their absence is no loss
 
 	ConvertsSamples // accepts the samples of Prometheus, and forwards OTLP
 	ConvertsLines   // accepts the lines of Loki, and forwards OTLP

@@ -24,7 +24,7 @@ import (
 // SourceKubernetesEvents returns the component type loki.source.kubernetes_events.
 func SourceKubernetesEvents() component.Kind {
 	return component.Of[eventsArguments, component.None]("loki.source.kubernetes_events", newSourceEvents).
-		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions).Shows(live.Logs)
+		As(accounting.RoleSource, component.OnlyReads, component.StoresPositions, component.IsIrregular).Shows(live.Logs)
 }
 
 // eventsArguments are the arguments of loki.source.kubernetes_events.
