@@ -42,13 +42,14 @@ type Assessment struct {
 func (f *Status) Assess() Assessment {
 	a := Assessment{Unexamined: slices.Concat(
 		f.listUnexaminedNodes(),
+		f.listUnexaminedHosts(),
 		f.listUncomparedTargets(),
 		f.listUnscrapedJobs(),
 		f.listUntriedEndpoints(),
 	)}
 
 	switch {
-	case len(f.Problems) > 0:
+	case len(f.Problems) > 0, f.Agents != nil && len(f.Agents.Problems) > 0:
 		a.State = StateFaulty
 	case len(a.Unexamined) == 0:
 		a.State = StateWell

@@ -69,6 +69,9 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 	}
 
 	for key, p := range byKey {
+		if p.Cause == condition.NoAgent { // usual while pods start; HostWithoutPod follows if it lasts
+			p.Severity = SeverityNote
+		}
 		if len(hosts[key]) > 0 && p.Count <= MaxDownHosts {
 			p.Cause += "; on host " + strings.Join(NewNodeSet(hosts[key]...).Names(), ", ")
 		}

@@ -37,7 +37,7 @@ type Node struct {
 	Findings []accounting.Finding `json:"findings,omitempty"`       // the first Problems, in a form that can be added up
 	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems
 	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
-	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them, and writers that drain a removed queue
+	Awaited  []string             `json:"awaited,omitempty"`        // sources without items or scrapes since a recent change, writers that drain a removed queue, and hosts whose pods start
 	Passage  *accounting.Passage  `json:"passage,omitempty"`
 
 	Flows []accounting.Flow `json:"flows,omitzero"` // the rates of its components; nil in a baseline from before 0.5.0
@@ -78,9 +78,10 @@ type Node struct {
 type Configuration struct {
 	Hash       string            `json:"hash"`
 	Loaded     time.Time         `json:"loaded"`
-	Err        string            `json:"error,omitempty"` // error of the last load, if it was rejected
-	Files      map[string]string `json:"files"`           // hash by name
-	Components map[string]string `json:"components"`      // hash of the block's text by ID
+	Changed    time.Time         `json:"changed,omitzero"` // the last load that changed a component
+	Err        string            `json:"error,omitempty"`  // error of the last load, if it was rejected
+	Files      map[string]string `json:"files"`            // hash by name
+	Components map[string]string `json:"components"`       // hash of the block's text by ID
 }
 
 // Load is the workload and resource usage of a node.

@@ -101,6 +101,7 @@ var rules = map[condition.Code]rule{
 	condition.NodeGone:           {SeverityWarning, AboutCluster, runbookDeadNode, nil},
 	condition.CrashLoop:          {SeverityWarning, AboutCluster, runbookCrashLoop, nil},
 	condition.NodeSilent:         {SeverityWarning, AboutCluster, runbookSilent, nil},
+	condition.HostWithoutPod:     {SeverityWarning, AboutCluster, runbookHostWithoutPod, nil},
 	condition.NodeOutdated:       {SeverityWarning, AboutCluster, runbookOutdated, nil},
 	condition.NodeFault:          {SeverityWarning, AboutCluster, runbookNodeFault, nil},
 	condition.DiskFailing:        {SeverityWarning, AboutCluster, runbookDisk, nil},

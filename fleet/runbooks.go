@@ -10,6 +10,7 @@ const (
 	runbookJobChanged       = "runbooks#a-job-has-changed"
 	runbookJobLost          = "runbooks#a-job-has-vanished"
 	runbookDrift            = "runbooks#divvyclusterconfigurationdrift"
+	runbookHostWithoutPod   = "runbooks#a-host-has-no-running-pod"
 	runbookDuplicated       = "runbooks#several-nodes-send-the-same-series"
 	runbookInputInvalid     = "runbooks#an-input-is-invalid"
 	runbookRepeatsRejected  = "runbooks#repeated-samples-are-rejected"

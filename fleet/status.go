@@ -24,6 +24,8 @@ type Status struct {
 	Locality        owner.Locality `json:"locality,omitzero"` // the locality in effect
 	SharesDiscovery bool           `json:"sharesDiscovery,omitempty"`
 
+	Agents *Agents `json:"agents,omitempty"` // nil: there are none, or they were not requested
+
 	Coverage []Coverage `json:"coverage"` // by component
 	Drift    []Drift    `json:"drift"`
 	Backlogs []Backlog  `json:"backlogs"` // stranded first

@@ -8,12 +8,16 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
+// LastChange returns the time of the last load that changed a component.
+func (p *Pipeline) LastChange() time.Time {
+	p.store.mu.Lock()
+	defer p.store.mu.Unlock()
+	return p.store.changed
+}
+
 // ListFlows returns the rates of all components that pass items. It is not nil.
 func (p *Pipeline) ListFlows() []accounting.Flow {
-	p.store.mu.Lock()
-	changed := p.store.changed
-	p.store.mu.Unlock()
-
+	changed := p.LastChange()
 	list := []accounting.Flow{}
 	for id, ledger := range p.store.listLedgers("") {
 		if ledger.Role().PassesItems() {

@@ -18,7 +18,7 @@ const scrapeHeader = "X-Prometheus-Scrape-Timeout-Seconds"
 
 // publicPaths reveal only the state of divvy itself. With Config.RestrictClients, they are all that
 // a remote client gets without credentials. The last one has a few numbers for autoscalers.
-var publicPaths = []string{readyPath, "/metrics", fleetAPI + "scale"}
+var publicPaths = []string{readyPath, "/metrics", SummaryPath, fleetAPI + "scale"}
 
 // rootHandler guards all routes. Requests from peers go to the cluster, which checks their
 // certificate or shared secret, and all others must pass authenticate.

@@ -80,7 +80,7 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 			mux.Handle("GET "+root+fleetAPI+name, s.addScope(gzhttp.GzipHandler(s.maskSecrets(jsonHandler(query)))))
 		}
 
-		get("status", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()), nil })
+		get("status", s.fleetStatus)
 		get("node", func(*http.Request) (any, error) { return s.cfg.Fleet.Node(), nil })
 		get("coverage", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()).Coverage, nil })
 		get("events", func(r *http.Request) (any, error) { return s.cfg.Fleet.Events(r.Context()), nil })
@@ -108,6 +108,9 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.maskSecrets(serve))
 		}
 
+		if s.isAgent() {
+			get("summary", s.fleetSummary)
+		}
 		if s.cfg.Scale != nil {
 			mux.HandleFunc("GET "+root+fleetAPI+"scale", s.serveScale)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/base/supervise"
 	"github.com/divvy-collector/divvy/cluster/member"
 	"github.com/divvy-collector/divvy/cluster/owner"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/autoscale"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/redact"
@@ -67,6 +68,9 @@ type Config struct {
 
 	// Release ends the quarantine of the targets with this text in their URL, and returns the URLs. It may be nil.
 	Release func(text string) []string
+
+	// PollAgents returns the status of the cluster's agents, or nil if it has none. It may be nil.
+	PollAgents func(context.Context) *fleet.Agents
 
 	// PlanState returns the response for divvy fleet plan. It may be nil.
 	PlanState func(context.Context) any

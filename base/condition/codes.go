@@ -52,6 +52,7 @@ const (
 	NodeGone           Code = "node-gone"
 	CrashLoop          Code = "crash-loop"
 	NodeSilent         Code = "node-silent"
+	HostWithoutPod     Code = "host-without-pod"
 	NodeOutdated       Code = "node-outdated"
 	NodeFault          Code = "node-fault"
 	NodeWithdrawn      Code = "node-withdrawn"

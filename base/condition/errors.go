@@ -69,11 +69,14 @@ func Summarise(err error) string {
 	return text
 }
 
+// NoAgent is the result of Summarise for the target that stands for a host without a ready agent.
+const NoAgent = "no agent runs on the host"
+
 // describeLookup omits the text of err, which may have the addresses of the resolver's connection.
 func describeLookup(err *net.DNSError) string {
 	switch {
 	case strings.HasSuffix(err.Name, ".has-no-agent.invalid."): // the Helm chart's address for such a host
-		return "no agent runs on the host"
+		return NoAgent
 	case err.IsNotFound:
 		return "no such host"
 	case err.IsTimeout:

@@ -38,7 +38,8 @@ func TestEachPartGetsOnlyItsPermissions(t *testing.T) {
 		}
 	}
 	f("metrics.self.enabled=true")
-	f("controller.type=daemonset,logs.pods.enabled=true", ":list nodes")
+	f("controller.type=daemonset,logs.pods.enabled=true", ":list nodes", "divvy:list pods")
+	f("controller.type=daemonset,cluster.locality=off", ":list nodes", "divvy:list pods")
 	f("metrics.kubelet.enabled=true", ":list nodes", ":get nodes/metrics")
 	f("metrics.cadvisor.enabled=true", ":list nodes", ":get nodes/metrics")
 	f("metrics.apiServer.enabled=true", ":get /metrics", "default:list endpointslices", "default:list pods", "default:list services")

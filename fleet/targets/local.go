@@ -21,6 +21,7 @@ type Local struct {
 	inventory       poll.Cached[inventory]
 	latestInventory poll.Cached[inventory] // see ListLatest
 	paired          poll.Cached[pairIndex] // see partners.go
+	unscraped       unscrapedCache
 }
 
 // NewLocal returns a Local, and registers the metrics of its load.
@@ -40,6 +41,7 @@ func (l *Local) AddTo(n *fleet.Node) {
 	n.Conditions = slices.Concat(n.Conditions, listLoopbackNotes(inv, l.cfg.ListPeers()))
 	inv.copyLoadTo(&n.Load)
 	n.Down = l.groupFailing()
+	n.Awaited = slices.Concat(n.Awaited, l.listUnscraped(n))
 }
 
 // HasOutages reports whether this node has failing targets to share with its peers.

@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A Variant holds the parts in which the builds of divvy differ. The node and the commands import no
@@ -30,6 +31,9 @@ type Variant struct {
 
 	// NewZoneWatcher returns the ZoneWatcher of a member of a cluster.
 	NewZoneWatcher func(ZoneConfig) ZoneWatcher
+
+	// WatchHosts is daemonset.WatchHosts. It may be nil.
+	WatchHosts func(ctx context.Context, podSelector, hostSelector string, publish func([]status.Host, error))
 
 	// RedirectLog replaces the global loggers of libraries.
 	RedirectLog func(*slog.Logger)

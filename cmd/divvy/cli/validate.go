@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -25,7 +26,8 @@ func newValidateCommand(con console) *cobra.Command {
 			configfile.MergeHelp +
 			"Every error is shown with its line; the exit code is then 1.\n" +
 			"Files, modules and environment variables that are missing here may exist where divvy runs;\n" +
-			"they cause warnings, as do arguments without effect, and the exit code stays 0.",
+			"they cause warnings, as do arguments without effect, and the exit code stays 0.\n" +
+			"If $" + runArgsVariable + " has arguments of divvy run, one on each line, they are checked too.",
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := cfg.Files.SelectConfig(cmd, args, locations)
@@ -33,6 +35,9 @@ func newValidateCommand(con console) *cobra.Command {
 				return err
 			}
 			if err := cfg.Files.Validate(); err != nil {
+				return err
+			}
+			if err := validateRunArgs(os.Getenv(runArgsVariable), con.variant); err != nil {
 				return err
 			}
 

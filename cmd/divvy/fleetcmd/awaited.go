@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
 )
@@ -22,10 +23,12 @@ func (c criteria) findAwaited(f fleet.Status) string {
 	return cmp.Or(
 		c.awaitMembers(f, j),
 		c.awaitConfiguration(f),
-		awaitProblems(j),
+		awaitProblems(c.judgeWithAgents(f)),
 		awaitJudgement(f, c.settle),
-		awaitData(f, j),
+		c.awaitData(f, j),
 		awaitRates(j),
+		awaitFirstItems(f),
+		c.awaitAgents(f, criteria.findAwaited),
 	)
 }
 
@@ -129,7 +132,7 @@ func awaitJudgement(f fleet.Status, settle time.Duration) string {
 }
 
 // awaitData waits for components that are about to have a problem, unless data flows again.
-func awaitData(f fleet.Status, j judgement) string {
+func (c criteria) awaitData(f fleet.Status, j judgement) string {
 	ids := f.ListSuspectedDeadEnds()
 	awaitEndpoint := func(id, url string) {
 		if !j.toleratesEndpoint(id, url) {
@@ -157,6 +160,8 @@ func awaitData(f fleet.Status, j judgement) string {
 			}
 		}
 	}
+
+	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(c.unknown, id) })
 	if len(ids) == 0 {
 		return ""
 	}
@@ -178,6 +183,36 @@ func awaitRates(j judgement) string {
 		return ""
 	}
 	return "the rates of the new configuration to be measured"
+}
+
+// awaitFirstItems waits until discovery and the sources have had the time to work with the current configuration.
+func awaitFirstItems(f fleet.Status) string {
+	isSettling := func(flow accounting.Flow) bool { return flow.IsSettling }
+	if slices.ContainsFunc(f.Nodes, func(n fleet.Node) bool { return slices.ContainsFunc(n.Flows, isSettling) }) {
+		return "data to be collected with the new configuration"
+	}
+	return ""
+}
+
+// awaitDelivery waits until the queues have delivered everything that they had at the given time. A receiver
+// that does not respond is no problem before its request times out.
+func (c criteria) awaitDelivery(f fleet.Status, collected time.Time) string {
+	j := c.judge(f)
+	var ids []string
+	for _, n := range f.Nodes {
+		for _, q := range n.Queues {
+			if q.Delay() > f.At.Sub(collected) && !j.toleratesEndpoint(q.Component, q.URL) {
+				ids = append(ids, q.Component)
+			}
+		}
+	}
+
+	if len(ids) == 0 {
+		return c.awaitAgents(f, func(c criteria, agents fleet.Status) string { return c.awaitDelivery(agents, collected) })
+	}
+
+	slices.Sort(ids)
+	return humanize.List(slices.Compact(ids)) + " to deliver the collected data"
 }
 
 // selectNames returns the names of the nodes that match.

@@ -23,6 +23,7 @@ type criteria struct {
 	lowest   fleet.Severity // that fails; empty: a warning
 	config   string         // start of the hash that all nodes must run
 	removed  []string       // jobs and components that may vanish
+	unknown  []string       // parts whose data is not awaited
 	settle   time.Duration  // for which each node must have served with its configuration
 }
 
@@ -66,7 +67,7 @@ func omitNotes(list []fleet.Problem) []fleet.Problem {
 // criteriaFlags are the flags from which criteria are loaded.
 type criteriaFlags struct {
 	baseline, failOn, config string
-	removed                  []string
+	removed, unknown         []string
 	settle                   time.Duration
 }
 
@@ -74,6 +75,7 @@ type criteriaFlags struct {
 func (s *session) loadCriteria(flags criteriaFlags, stdin io.Reader) (c criteria, err error) {
 	c.settle = flags.settle
 	c.removed = flags.removed
+	c.unknown = flags.unknown
 	c.lowest, err = statusdiff.ParseSeverity(flags.failOn)
 	if err != nil {
 		return c, fmt.Errorf("--fail-on %q: %w", flags.failOn, err)
@@ -135,6 +137,8 @@ func (c criteria) describeBlindSpot(f fleet.Status) string {
 	switch {
 	case c.baseline.Cluster != f.Cluster:
 		return fmt.Sprintf("the baseline is of the cluster %q, and this is %q", c.baseline.Cluster, f.Cluster)
+	case f.Agents != nil && !c.hasAgentBaseline():
+		return "the baseline lacks the agents, so all their problems count as new, and their rates are not compared"
 	case !statusdiff.HasRates(c.baseline):
 		return "rates are not compared, because the baseline has a node of version 0.4.0 or older"
 	case c.baseline.ListJobs() == nil:

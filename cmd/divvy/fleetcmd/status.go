@@ -30,8 +30,8 @@ func newStatus(s *session) *cobra.Command {
 			"there is a problem.\n\n" +
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
 			"peer, wait for a peer, keep failing and are in a side queue, or are abandoned.\n\n" +
-			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration and have no problem.\n" +
-			"If the time runs out, the exit code is 1, or 2 if the node does not respond.\n\n" +
+			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration, have collected and\n" +
+			"delivered data with it, and have no problem. If the time runs out, the exit code is 1, or 2 if the node does not respond.\n\n" +
 			"With --baseline, only problems that are new or worse count, and so does each job that has no healthy\n" +
 			"target or no file left, and each component whose volume has collapsed or multiplied.",
 		Example: "  divvy fleet status\n" +
@@ -55,6 +55,8 @@ func newStatus(s *session) *cobra.Command {
 		"the `configuration` that all nodes must run: its file or directory, or its SHA-256 hash")
 	fs.StringSliceVar(&flags.removed, "expect-removed", nil,
 		"with --baseline, the `jobs`, applications and components whose removal is intended; comma-separated or repeated")
+	fs.StringSliceVar(&flags.unknown, "allow-unknown", nil,
+		"with --wait, the `components` whose next scrape is not awaited, or hosts, host/NAME or agents; their problems still count")
 	completeFiles(cmd, "baseline", "expect-config")
 	return cmd
 }
@@ -69,6 +71,8 @@ func runStatus(cmd *cobra.Command, g *gate, flags criteriaFlags) (err error) {
 		return exitFailed(fmt.Errorf("--settle %s is negative", flags.settle))
 	case isSet("settle") && !isSet("wait"):
 		return exitFailed(errors.New("--settle needs --wait, such as --wait=5m"))
+	case isSet("allow-unknown") && !isSet("wait"):
+		return exitFailed(errors.New("--allow-unknown needs --wait, such as --wait=5m"))
 	case isSet("expect-removed") && !isSet("baseline"):
 		return exitFailed(errors.New("--expect-removed needs --baseline"))
 
@@ -99,7 +103,7 @@ func (c criteria) showStatus(p printer, o observation, awaited string) {
 // showVerdict prints the problems that fail, the others, and the parts that were not examined. It does not
 // call a fleet well while something is awaited.
 func (c criteria) showVerdict(p printer, o observation, awaited string) {
-	j := c.judge(o.fleet)
+	j := c.judgeWithAgents(o.fleet)
 	minor := omitNotes(j.minor)
 	known := omitNotes(j.known)
 	assessment := o.fleet.Assess()
@@ -205,6 +209,10 @@ func summariseFleet(f fleet.Status) string {
 	}
 
 	nodes := formatCount(len(f.Nodes), "node")
+	if f.Agents != nil {
+		nodes += " and " + formatCount(len(f.Agents.Nodes), "agent")
+	}
+
 	counts := nodes + ", " + formatCount(owned, "target")
 	shared := countSharedTargets(f)
 	switch {

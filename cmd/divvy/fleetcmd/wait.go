@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
@@ -26,6 +27,8 @@ type observation struct {
 	resp  apiResponse
 	fleet fleet.Status
 	err   error
+
+	awaited string // set by poll
 }
 
 // run waits, and then prints the last status.
@@ -39,7 +42,7 @@ func (g *gate) run(ctx context.Context) error {
 		return last.err
 	}
 
-	awaited := g.findAwaited(last.fleet)
+	awaited := last.awaited
 	if err := g.show(last, awaited); err != nil {
 		return err
 	}
@@ -57,8 +60,13 @@ func (g *gate) check(ctx context.Context) error {
 		return o.err
 	}
 
-	j := g.judge(o.fleet)
-	awaited := cmp.Or(g.awaitExpectedConfig(o.fleet), awaitProblems(j), awaitRates(j))
+	j := g.judgeWithAgents(o.fleet)
+	var ofAgents string
+	if g.config != "" || g.baseline != nil { // it judges a change
+		ofAgents = g.awaitAgents(o.fleet, criteria.awaitExpectedConfig)
+	}
+
+	awaited := cmp.Or(g.awaitExpectedConfig(o.fleet), awaitProblems(j), awaitRates(j), ofAgents)
 	if err := g.show(o, awaited); err != nil {
 		return err
 	}
@@ -69,35 +77,45 @@ func (g *gate) check(ctx context.Context) error {
 }
 
 func (g *gate) observe(ctx context.Context) (o observation) {
-	o.resp, o.err = g.client.getJSON(ctx, apiRequest{path: "status"}, &o.fleet)
+	o.resp, o.err = g.client.getJSON(ctx, apiRequest{path: "status", params: url.Values{"agents": {"true"}}}, &o.fleet)
 	return o
 }
 
-// poll returns the last observation: the second in a row that passes, an error that waiting cannot
-// end, or the one at the limit.
+// poll returns the last observation: one that passes and has delivered the data of an earlier one that
+// passed, an error that waiting cannot end, or the one at the limit.
 func (g *gate) poll(ctx context.Context, observe func(context.Context) observation) observation {
 	deadline := time.Now().Add(g.wait)
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(statusTimeout))
 	defer cancel()
 
 	progress := newPrinter(g.Err, g.Getenv)
-	previous := "the first response"
+	var previous string
+	var collected time.Time // since when only the delivery is awaited
 	for {
 		o := observe(ctx)
-		awaited := g.findAwaited(o.fleet)
+		o.awaited = g.findAwaited(o.fleet)
 		if o.err != nil {
-			awaited = "a response: " + o.err.Error()
+			o.awaited = "a response: " + o.err.Error()
 		}
 
-		hasPassed := awaited == "" && previous == ""
+		hasPassed := false
+		switch {
+		case o.awaited != "":
+			collected = time.Time{}
+		case collected.IsZero():
+			collected = o.fleet.At
+		default:
+			o.awaited = g.awaitDelivery(o.fleet, collected)
+			hasPassed = o.awaited == ""
+		}
 		if hasPassed || isPermanent(o.err) || !time.Now().Before(deadline) {
 			return o
 		}
 
-		if awaited != "" && awaited != previous {
-			progress.printLine("waiting for %s", awaited)
+		if o.awaited != "" && o.awaited != previous {
+			progress.printLine("waiting for %s", o.awaited)
 		}
-		previous = awaited
+		previous = o.awaited
 
 		if !backoff.Sleep(ctx, min(gateInterval, time.Until(deadline))) {
 			return observation{err: exitFailed(ctx.Err())}

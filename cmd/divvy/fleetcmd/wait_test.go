@@ -64,6 +64,10 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 		b.Passage = &accounting.Passage{DeadEnds: []accounting.Finding{{Component: "filter"}}}
 	})
 
+	f("data to be collected with the new configuration", func(_ *fleet.Status, b *fleet.Node) {
+		b.Flows = []accounting.Flow{{IsSettling: true}}
+	})
+
 	leave := func(node string, age time.Duration) func(*fleet.Status, *fleet.Node) {
 		return func(f *fleet.Status, b *fleet.Node) {
 			b.Events = []fleet.Event{{Kind: "left", Node: node, At: now.Add(-age)}}
@@ -114,6 +118,18 @@ func TestGatePollsUntilItPassesOrTimesOut(t *testing.T) {
 	f(4*time.Second, "waiting for a response: refused\n"+forB, refused, refused, joining, well)
 	f(2*time.Second, "waiting for a response: the server returned 503 Service Unavailable\n", starting, well)
 	f(time.Minute, forB, joining)
+
+	// The receiver has not responded to a request with data from before the first response.
+	withQueue := func(at, waited time.Duration) observation {
+		o := observation{fleet: newSettledFleet()}
+		o.fleet.At = now.Add(at * time.Second)
+		o.fleet.Nodes[0].Queues = []status.Endpoint{{Component: "writer", Waited: waited * time.Second}}
+		return o
+	}
+	const forWriter = "waiting for writer to deliver the collected data\n"
+	f(3*time.Second, forWriter, withQueue(0, 1), withQueue(1, 2), withQueue(2, 3), withQueue(3, 2))
+	f(time.Minute, forWriter, withQueue(0, 1), withQueue(1, 2))
+
 	f(0, "", observation{err: exitFailed(&statusError{status: 401})})
 }
 

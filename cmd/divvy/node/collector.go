@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/cmd/divvy/build"
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
+	"github.com/divvy-collector/divvy/fleet/hosts"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/cleanup"
@@ -47,6 +48,7 @@ type Collector struct {
 	loader    *configLoader
 	cluster   *clusterMember
 	sweeper   *cleanup.Sweeper
+	hosts     *hosts.Tracker // nil: the release has no DaemonSet
 }
 
 // Open validates cfg, locks the storage path and binds the HTTP address. No component exists and no
@@ -67,6 +69,7 @@ func Open(cfg Config, path string, stderr io.Writer) (*Collector, error) {
 		registry:  prometheus.NewRegistry(),
 		started:   time.Now(),
 		inventory: &inventory{},
+		hosts:     cfg.newHostTracker(),
 	}
 	if err := c.acquireResources(); err != nil {
 		output.stopBuffering() // no logging block will be applied
@@ -217,6 +220,7 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 
 		Scale:          c.cluster.loadScale,
 		Release:        c.cluster.quarantine.Release,
+		PollAgents:     c.pollAgents,
 		PlanState:      func(ctx context.Context) any { return c.describeState(ctx) },
 		TrySnippet:     new(snippetRunner).run,
 		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
@@ -332,6 +336,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	}
 	background.Go(func() { c.reporter.Run(gossip) })
 	background.Go(func() { c.sweeper.Run(ctx) })
+	background.Go(func() { c.watchHosts(ctx) })
 
 	workers.Go(func() {
 		c.cluster.joinAndLeave(ctx)

@@ -125,6 +125,12 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
+// ValidateWithDefaults is Validate for flags that have just been parsed.
+func (c Config) ValidateWithDefaults() error {
+	c.Cluster.applyDefaults()
+	return c.Validate()
+}
+
 func (c *HTTPConfig) validate() error {
 	var errs []error
 	for _, f := range []struct{ flag, addr string }{

@@ -111,6 +111,7 @@ func (l *configLoader) configHash() string {
 func (l *configLoader) describeConfig() fleet.Configuration {
 	out := fleet.Configuration{
 		Hash:       l.configHash(),
+		Changed:    l.pipeline.LastChange(),
 		Files:      map[string]string{},
 		Components: l.pipeline.Fingerprints(),
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/cmd/divvy/configfile"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/coverage"
+	"github.com/divvy-collector/divvy/fleet/hosts"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/tap"
 	"github.com/divvy-collector/divvy/fleet/targets"
@@ -35,6 +36,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		loader:    c.loader,
 		cluster:   c.cluster,
 		sweeper:   c.sweeper,
+		hosts:     c.hosts,
 	}
 	cfg := report.Config{
 		Self:       c.cfg.Cluster.Node.Name,
@@ -114,6 +116,7 @@ type nodeDescriber struct {
 	loader    *configLoader
 	cluster   *clusterMember
 	sweeper   *cleanup.Sweeper
+	hosts     *hosts.Tracker // may be nil
 
 	usage usageMeter
 }
@@ -144,6 +147,9 @@ func (d *nodeDescriber) describeNode() fleet.Node {
 	n.Awaited = slices.Concat(n.Awaited, unused.Draining)
 
 	n.Conditions = append(n.Conditions, d.loader.listRemoteConditions()...)
+	if d.hosts != nil {
+		d.hosts.AddTo(&n)
+	}
 
 	n.Load.CPU, n.Load.RSS = d.usage.read(time.Now())
 	n.Load.Capacity = containerMemory()

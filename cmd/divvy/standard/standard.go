@@ -8,6 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/editors/assist"
 	"github.com/divvy-collector/divvy/editors/lsp"
 	"github.com/divvy-collector/divvy/exporters/connguard"
+	"github.com/divvy-collector/divvy/kube/daemonset"
 	"github.com/divvy-collector/divvy/kube/topology"
 	"github.com/divvy-collector/divvy/otel/otlpclient"
 	"github.com/divvy-collector/divvy/otel/servers"
@@ -21,6 +22,7 @@ func Variant(kinds []component.Kind) build.Variant {
 		PeerProviders:  peerProviders(),
 		ListEndpoints:  topology.ListEndpoints,
 		NewZoneWatcher: newZoneWatcher,
+		WatchHosts:     daemonset.WatchHosts,
 		RedirectLog:    redirectKubernetesLog,
 		ServeEditor:    serveEditor,
 	}

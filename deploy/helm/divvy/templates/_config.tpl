@@ -16,6 +16,11 @@ of the configuration language. The templates of the parts get the context with P
 {{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}
 {{- end -}}
 {{- include "divvy.config.applySettings" (list .Values (compact $sections | join "\n\n")) -}}
+{{- with .AgentHash }}
+
+// divvy fleet status waits for the agents to run the configuration with this hash.
+// divvy:agents {{ . }}
+{{- end -}}
 {{- end -}}
 
 {{/* The data of the ConfigMap. A final newline, which some tools trim, would make the hash uncertain. */}}

@@ -133,6 +133,13 @@ env:
   - name: DIVVY_ADDR
     value: https://127.0.0.1:12345
   {{- end }}
+  {{- if and (or .Parts.daemonSet .Parts.shared) (not .Parts.agent) }}
+  # The status names the hosts that have no running pod.
+  - name: DIVVY_DAEMONSET_PODS
+    value: {{ include "divvy.daemonSetSelector" . | quote }}
+  - name: DIVVY_DAEMONSET_HOSTS
+    value: {{ include "divvy.hostSelector" . | quote }}
+  {{- end }}
   {{- if .Role }}
   - name: DIVVY_SCOPE_NOTE
     value: {{ include "divvy.scopeNote" . | quote }}

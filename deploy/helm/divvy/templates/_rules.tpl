@@ -33,7 +33,7 @@
 {{- $podMonitors := has "podmonitors" .monitors }}
 {{- $serviceMonitors := has "servicemonitors" .monitors }}
 {{- $sharesPods := and .shareDiscovery (or .annotatedPods .logAPI $podMonitors (has "kubeProxy" .system)) }}
-{{- if or $kubelets $sharesPods $podMonitors $serviceMonitors (ne .locality "off") .watchesAgents }}
+{{- if or $kubelets $sharesPods $podMonitors $serviceMonitors (ne .locality "off") .daemonSet }}
 # Kubelets, zones, shared discovery, and attachMetadata of monitors.
 - apiGroups: [""]
   resources: [nodes]

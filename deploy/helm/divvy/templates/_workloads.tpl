@@ -23,6 +23,7 @@ Each has a ConfigMap of its own, so that a pod of the other layout keeps its con
 {{- include (print "divvy.adjustValues." $role) $context.Values -}}
 {{- $workloads = append $workloads $context -}}
 {{- end -}}
+{{- $_ := set (first $workloads) "AgentHash" (include "divvy.configHash" (last $workloads)) -}}
 {{- end -}}
 
 {{- $_ := set . "Workloads" $workloads -}}
@@ -107,7 +108,20 @@ divvy/member: "true"
 {{- if .Parts.agent -}}
 This agent sees only the metrics and logs of its host. For all others, ask deployment/{{ include "divvy.name" . }}.
 {{- else -}}
-These pods do not see the metrics of hosts, kubelets and containers, nor log files. For those, ask a pod with the label divvy/role=agent.
+These pods do not see the metrics of hosts, kubelets and containers, nor log files; only divvy fleet status covers them. For details, ask a pod with the label divvy/role=agent.
+{{- end -}}
+{{- end -}}
+
+{{/* The label selector of the DaemonSet's pods. */}}
+{{- define "divvy.daemonSetSelector" -}}
+divvy/role!=shared,app.kubernetes.io/name={{ include "divvy.nameLabel" . }},app.kubernetes.io/instance={{ .Release.Name }}
+{{- end -}}
+
+{{/* The label selector of its hosts. It is empty for the values that no selector can express. */}}
+{{- define "divvy.hostSelector" -}}
+{{- $v := .Values.agents | default .Values -}}
+{{- if not (or $v.affinity $v.tolerations) -}}
+{{ range $name, $value := $v.nodeSelector }}{{ $name }}={{ $value }},{{ end }}eks.amazonaws.com/compute-type!=fargate,type!=virtual-kubelet
 {{- end -}}
 {{- end -}}
 
@@ -118,7 +132,7 @@ discovery.kubernetes "hosts" {
 
 	selectors {
 		role  = "node"
-		label = "{{ range $name, $value := .Values.agents.nodeSelector }}{{ $name }}={{ $value }},{{ end }}eks.amazonaws.com/compute-type!=fargate,type!=virtual-kubelet"
+		label = {{ include "divvy.hostSelector" . | quote }}
 	}
 }
 {{- range $label, $targets := dict "all_hosts" "discovery.kubernetes.hosts.targets" "served_hosts" "discovery.relabel.daemon_set.output" }}
@@ -162,7 +176,7 @@ discovery.kubernetes "agents" {
 
 	selectors {
 		role  = "pod"
-		label = "divvy/role!=shared,app.kubernetes.io/name={{ include "divvy.nameLabel" . }},app.kubernetes.io/instance={{ .Release.Name }}"
+		label = {{ include "divvy.daemonSetSelector" . | quote }}
 	}
 }
 
@@ -176,12 +190,13 @@ discovery.relabel "daemon_set" {
 discovery.relabel "agents" {
 	targets = discovery.relabel.daemon_set.output
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_label_divvy_role") "regex" "agent" "action" "keep") }}
+	{{- /* An agent that starts is absent, which is no fault at first, and not down. */}}
+	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_pod_ready" "instance") "regex" "false;(.+)" "target_label" "__address__" "replacement" "${1}.has-no-agent.invalid.:12345") }}
 	{{- include "divvy.config.ruleBlock" (dict "source_labels" (list "__meta_kubernetes_namespace") "target_label" "namespace") }}
 	{{- include "divvy.config.ruleBlock" (dict "replacement" "agent" "target_label" "divvy_role") }}
 }
 
-{{- /* With these values, no selector says which hosts should have an agent. */}}
-{{- $knowsHosts := not (or .Values.agents.affinity .Values.agents.tolerations) }}
+{{- $knowsHosts := include "divvy.hostSelector" . }}
 {{- if $knowsHosts }}
 {{ include "divvy.config.absentAgents" . }}
 {{- end }}

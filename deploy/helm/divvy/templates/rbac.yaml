@@ -30,7 +30,8 @@ metadata:
 
 {{- include "divvy.role" (list . (print $name ":peers") .Release.Namespace (include "divvy.peerRules" .)) }}
 
-{{- if $parts.watchesAgents }}
+{{- /* The pods of the DaemonSet. */}}
+{{- if $parts.daemonSet }}
 {{- include "divvy.role" (list . (print $name ":agents") .Release.Namespace (include "divvy.podRules" .)) }}
 {{- end }}
 

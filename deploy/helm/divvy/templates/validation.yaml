@@ -48,6 +48,10 @@ spec:
         {{- $_ := unset ((.valueFrom).resourceFieldRef | default dict) "containerName" }}
         - {{ toJson . }}
         {{- end }}
+        # The arguments of the pods. It comes last, because they may refer to other variables.
+        - name: DIVVY_RUN_ARGS
+          {{- $context := set (omit . "Parts") "Parts" (include "divvy.parts" . | fromYaml) }}
+          value: {{ include "divvy.pod.args" $context | fromYamlArray | rest | join "\n" | toJson }}
       {{- with $v.envFrom }}
       envFrom:
         {{- range deepCopy . }}
