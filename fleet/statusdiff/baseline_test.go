@@ -143,3 +143,16 @@ func TestLossesOfAllNodesAreSummed(t *testing.T) {
 		t.Errorf("a higher loss on the first node is %q, want %q", got, want)
 	}
 }
+
+func TestGrowthWithoutAJobCoversAnyJob(t *testing.T) {
+	withJob := func(job string) string {
+		return strings.Replace(faulty, `"code": "fails"`, `"code": "grows", "job": "`+job+`"`, 1)
+	}
+
+	if got := listNew(t, withJob(""), withJob("shop")); got != "" {
+		t.Errorf("after an upgrade: got %q", got)
+	}
+	if got, want := listNew(t, withJob("db"), withJob("shop")), "lost grows receive.in"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -108,7 +108,7 @@ func (c *comparison) isSame(old, p fleet.Problem) bool {
 	switch {
 	case isAbsence(old) && isAbsence(p):
 		return old.Endpoint == p.Endpoint
-	case c.findName(old.Component) != c.findName(p.Component), c.findName(old.Job) != c.findName(p.Job), old.App != p.App:
+	case c.findName(old.Component) != c.findName(p.Component), !c.hasSameJob(old, p):
 		return false
 	case old.Tenant != "" && old.Tenant != p.Tenant: // an older baseline names none
 		return false
@@ -126,6 +126,11 @@ func (c *comparison) isSame(old, p fleet.Problem) bool {
 	// The endpoint of errors is a stage, whose number changes when another one is inserted.
 	isSameEndpoint := old.Endpoint == "" || c.findName(old.Endpoint) == c.findName(p.Endpoint) || p.Code == codeHasErrors
 	return old.Code == p.Code && isSameEndpoint && !hasNewStatus && !c.hasNewReason(old, p)
+}
+
+func (c *comparison) hasSameJob(old, p fleet.Problem) bool {
+	lacksJob := old.Code == condition.Code(accounting.Grows) && old.Job == "" // up to 0.7.0
+	return lacksJob || (c.findName(old.Job) == c.findName(p.Job) && old.App == p.App)
 }
 
 func isAbsence(p fleet.Problem) bool {
