@@ -44,6 +44,9 @@ func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 		if p.Tenant != "" {
 			e.Problem += " " + p.Tenant
 		}
+		if p.Tenant != "" {
+			e.Problem += " " + p.Tenant
+		}
 		open[e.Problem] = cmp.Or(l.open[e.Problem], e)
 	}
 
@@ -94,7 +97,8 @@ func (o *Observer) recordProblems(n Node, coverage []Coverage, drift []Drift) {
 	hasPeers := len(o.cfg.ListLivePeers()) > 0
 
 	problems := slices.DeleteFunc(listProblems(&f), func(p Problem) bool {
-		hasOwnEvent := p.Code == condition.NodeGone || p.Code == condition.ConfigRejected
+		isLoopOfPeer := p.Code == condition.CrashLoop && p.Endpoint != ""
+		hasOwnEvent := p.Code == condition.NodeGone || p.Code == condition.ConfigRejected || isLoopOfPeer
 		needsPeers := hasPeers && slices.Contains(judgedByFleet, p.Code)
 		return p.isNote() || hasOwnEvent || needsPeers
 	})

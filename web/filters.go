@@ -11,6 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry/volume"
+	"github.com/divvy-collector/divvy/web/ui"
 )
 
 // withCheckedFilters rejects a request that filters by an unknown node or component. An empty result would
@@ -96,4 +98,26 @@ func (s *Server) checkNode(ctx context.Context, name string) error {
 
 	hint := cmp.Or(graph.DidYouMean(name, names), "; the cluster has "+humanize.List(names))
 	return fmt.Errorf("there is no node %q%s", name, hint)
+}
+
+// checkGrouping explains a query without a result, if it groups by a misspelt label. Any other label may
+// just be absent for now.
+func checkGrouping(ctx context.Context, accounts ui.Accounts, q volume.Query) error {
+	names := []string{volume.ByMetric, volume.ByTarget, volume.ByService}
+	if q.By == "" || slices.Contains(names, q.By) {
+		return nil
+	}
+
+	all, err := accounts.Volume(ctx, volume.Query{Limit: volume.MaxRows})
+	if err != nil {
+		return err
+	}
+	for _, label := range all.Labels {
+		names = append(names, label.Name)
+	}
+
+	if hint := graph.DidYouMean(q.By, names); hint != "" && !slices.Contains(names, q.By) {
+		return fmt.Errorf("no data that the fleet sends has the label %q%s", q.By, hint)
+	}
+	return nil
 }

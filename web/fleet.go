@@ -247,7 +247,11 @@ func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error)
 		}
 	}
 
-	return accounts.Volume(r.Context(), q)
+	v, err := accounts.Volume(r.Context(), q)
+	if err == nil && len(v.Tables) == 0 {
+		err = checkGrouping(r.Context(), accounts, q)
+	}
+	return v, err
 }
 
 // maxSurveyQueryBytes is enough for volume.MaxRemovals, and fits in a message to a peer.

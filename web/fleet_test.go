@@ -89,6 +89,8 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	for _, route := range []string{"targets", "owner", "logs", "balance", "volume"} {
 		f(route+"?component=xx", 400, `there is no component "xx"; did you mean "x"?`)
 	}
+	f("volume?by=metirc", 400, `has the label "metirc"; did you mean "metric"?`)
+	f("volume?by=team", 200, `"tables":[]`)
 	f("owner", 400, "name a target")
 	f("owner?url=http://h:1/metrics", 200, `"matched":1`)
 	f("owner?url=http://h:3/metrics", 200, `"dropped":{"count":1,`)
