@@ -129,7 +129,7 @@ func (c *comparison) isSame(old, p fleet.Problem) bool {
 }
 
 func (c *comparison) hasSameJob(old, p fleet.Problem) bool {
-	lacksJob := old.Code == condition.Code(accounting.Grows) && old.Job == "" // up to 0.7.0
+	lacksJob := old.Code == condition.Code(accounting.Grows) && old.Job == "" // up to 0.6.0
 	return lacksJob || (c.findName(old.Job) == c.findName(p.Job) && old.App == p.App)
 }
 
