@@ -496,5 +496,10 @@ func (w *remoteWrite) DebugInfo() any {
 	return out
 }
 
+// TakeEndpointSnapshot serves divvy fleet why: see remotewrite.Writer.TakeEndpointSnapshot.
+func (w *remoteWrite) TakeEndpointSnapshot(n int) (volume.Snapshot, bool) {
+	return w.writer.TakeEndpointSnapshot(n)
+}
+
 // TakeSnapshots implements component.SeriesSource.
 func (w *remoteWrite) TakeSnapshots() []volume.Snapshot { return w.writer.TakeSnapshots() }

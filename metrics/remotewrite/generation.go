@@ -68,7 +68,7 @@ func (g *generation) matchesConfig(external labels.Labels, endpoints []*endpoint
 // drop the series.
 func (g *generation) applyRules(lset telemetry.Labels) []telemetry.Labels {
 	out := make([]telemetry.Labels, len(g.variants))
-	base := addExternalLabels(lset, g.external)
+	base := AddExternalLabels(lset, g.external)
 	for i, rules := range g.variants {
 		out[i] = base
 		if len(rules) == 0 {
@@ -85,8 +85,8 @@ func (g *generation) applyRules(lset telemetry.Labels) []telemetry.Labels {
 	return out
 }
 
-// addExternalLabels adds the labels that lset lacks.
-func addExternalLabels(lset, external labels.Labels) labels.Labels {
+// AddExternalLabels adds the labels that lset lacks.
+func AddExternalLabels(lset, external labels.Labels) labels.Labels {
 	if external.IsEmpty() {
 		return lset
 	}

@@ -19,6 +19,15 @@ func (w *Writer) TakeSnapshots() []volume.Snapshot {
 	return list
 }
 
+// TakeEndpointSnapshot returns the series that the current rules of the nth endpoint keep, with their tenants.
+func (w *Writer) TakeEndpointSnapshot(n int) (_ volume.Snapshot, exists bool) {
+	st := w.state.Load()
+	if n >= len(st.endpoints) {
+		return volume.Snapshot{}, false
+	}
+	return st.current.table.TakeVariantSnapshot(st.current.endpointVariant[st.endpoints[n]]), true
+}
+
 // AddVolume adds the active series and their changes to b.
 func (w *Writer) AddVolume(b *volume.Builder) {
 	for _, s := range w.TakeSnapshots() {

@@ -190,7 +190,7 @@ func TestAppendSucceedsBeforeRunAndFailsAfter(t *testing.T) {
 func TestExternalLabelsAndRules(t *testing.T) {
 	f := func(external labels.Labels, lset labels.Labels, want string) {
 		t.Helper()
-		got := addExternalLabels(lset, external)
+		got := AddExternalLabels(lset, external)
 		if got.String() != want {
 			t.Errorf("%s and external %s give %s; want %s", lset, external, got, want)
 		}

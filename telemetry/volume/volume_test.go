@@ -42,7 +42,7 @@ func countDropped(t *testing.T, rule string, series ...labels.Labels) (dropped i
 		t.Fatalf("%s: %v", rule, err)
 	}
 	for _, lset := range series {
-		if _, after := rules.Apply(lset, list); after.IsEmpty() {
+		if _, after, _ := rules.Apply(lset, list); after.IsEmpty() {
 			dropped++
 		}
 	}

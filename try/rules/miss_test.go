@@ -17,7 +17,7 @@ func TestApplyExplainsMisses(t *testing.T) {
 			r.SourceLabels = []string{source}
 		}
 
-		steps, _ := Apply(labels.FromStrings("env", "production"), []*Rule{r})
+		steps, _, _ := Apply(labels.FromStrings("env", "production"), []*Rule{r})
 		if steps[0].Miss != want {
 			t.Errorf("%s: got %q, want %q", steps[0].Rule, steps[0].Miss, want)
 		}

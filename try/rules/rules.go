@@ -4,24 +4,25 @@
 //	Parse   text -> rules           Of     arguments of a component -> rules
 //	Labels  text -> labels          Apply  labels, rules -> labels after each rule
 //
-// All functions are pure. Rules behave as they do in components.
+// All functions are pure.
+//
+// Invariant: rules are validated, converted and applied by the code that components use.
 //
 // Invariant: user input is never evaluated: it may contain only literals.
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -42,51 +43,24 @@ func (r *Rule) SetToDefault() {
 	*r = Rule{Separator: ";", Regex: "(.*)", Replacement: "$1", Action: string(relabel.Replace)}
 }
 
-// actions lists the valid relabelling actions.
-var actions = []relabel.Action{
-	relabel.Replace, relabel.Keep, relabel.Drop, relabel.KeepEqual, relabel.DropEqual,
-	relabel.HashMod, relabel.LabelMap, relabel.LabelDrop, relabel.LabelKeep,
-	relabel.Lowercase, relabel.Uppercase,
-}
-
-// Compile validates r and converts it to a Prometheus relabel.Config.
+// Compile validates and converts r with the code that components use.
 func (r *Rule) Compile() (*relabel.Config, error) {
-	c := &relabel.Config{
-		Separator:            r.Separator,
-		Regex:                relabel.DefaultRelabelConfig.Regex,
-		Modulus:              r.Modulus,
-		TargetLabel:          r.TargetLabel,
-		Replacement:          r.Replacement,
-		Action:               relabel.Action(strings.ToLower(r.Action)),
-		NameValidationScheme: model.UTF8Validation,
+	rule := &args.Rule{
+		SourceLabels: r.SourceLabels,
+		Separator:    r.Separator,
+		Modulus:      r.Modulus,
+		TargetLabel:  r.TargetLabel,
+		Replacement:  r.Replacement,
 	}
 
-	if !slices.Contains(actions, c.Action) {
-		return nil, fmt.Errorf("unknown action %q: use one of %s", r.Action, joinActions(actions))
+	err := cmp.Or(rule.Action.UnmarshalText([]byte(r.Action)), rule.Regex.UnmarshalText([]byte(r.Regex)))
+	if err != nil {
+		return nil, err
 	}
-	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
-		return nil, errors.New("modulus must not be negative")
+	if err := rule.Validate(); err != nil {
+		return nil, err
 	}
-
-	if r.Regex != c.Regex.String() { // package relabel recognises the default regex by its pointer
-		var err error
-		if c.Regex, err = relabel.NewRegexp(r.Regex); err != nil {
-			return nil, fmt.Errorf("compile regex: %w", err)
-		}
-	}
-
-	for _, name := range r.SourceLabels {
-		c.SourceLabels = append(c.SourceLabels, model.LabelName(name))
-	}
-	return c, c.Validate(model.UTF8Validation)
-}
-
-func joinActions(list []relabel.Action) string {
-	text := make([]string, len(list))
-	for i, a := range list {
-		text[i] = string(a)
-	}
-	return strings.Join(text, ", ")
+	return args.Rules([]*args.Rule{rule})[0], nil
 }
 
 // nonDefaultArguments returns the names and values of r that are not the defaults.
@@ -194,46 +168,49 @@ const (
 	maxRuleBytes  = 4 << 20   // that one rule may produce at worst
 )
 
-// isTooLarge reports whether applying r to labels of the given size may exceed a limit.
-func (r *Rule) isTooLarge(size, total int) bool {
+var errTooLarge = errors.New("the labels have become too large to show")
+
+// isTooLarge reports whether applying r to labels of the given size may exceed maxRuleBytes.
+func (r *Rule) isTooLarge(size int) bool {
 	source := size + max(0, len(r.SourceLabels)-1)*(size+len(r.Separator))
-	return total > maxTrialBytes || source*(1+strings.Count(r.Replacement+r.TargetLabel, "$")) > maxRuleBytes
+	return source*(1+strings.Count(r.Replacement+r.TargetLabel, "$")) > maxRuleBytes
 }
 
-// Apply returns the labels after each rule, stopping at a rule that drops them.
-func Apply(before telemetry.Labels, list []*Rule) (steps []status.Rule, after telemetry.Labels) {
+// Apply returns the labels after each rule, with secrets masked, and the result, which is empty if a rule drops
+// them. After an error the result is not known.
+func Apply(before telemetry.Labels, list []*Rule) (steps []status.Rule, after telemetry.Labels, err error) {
+	none := labels.EmptyLabels()
 	b := labels.NewBuilder(before)
-	size := int(before.ByteSize())
+	lset := before
 	total := 0
-	for _, r := range list {
-		if r.isTooLarge(size, total) {
-			text := r.Line() + ": not tried, because the labels have become too large to show"
-			return append(steps, status.Rule{Rule: text}), labels.EmptyLabels()
-		}
-
+	for n, r := range list {
 		c, err := r.Compile()
 		if err != nil {
-			text := r.Line() + ": " + err.Error()
-			steps = append(steps, status.Rule{Rule: text, Labels: status.HideLabels(b.Labels()), Kept: true})
-			total += size
-			continue
+			return steps, none, fmt.Errorf("rule %d: %w", n+1, err)
+		}
+		if r.isTooLarge(int(lset.ByteSize())) {
+			return steps, none, fmt.Errorf("rule %d: %w", n+1, errTooLarge)
 		}
 
-		miss := explainMiss(c, b.Labels())
+		miss := explainMiss(c, lset)
 		if !relabel.ProcessBuilder(b, c) {
-			return append(steps, status.Rule{Rule: r.Line(), Miss: miss}), labels.EmptyLabels()
+			return append(steps, status.Rule{Rule: r.Line(), Miss: miss}), none, nil
 		}
 
-		lset := b.Labels()
-		size = int(lset.ByteSize())
-		total += size
+		lset = ReadLabels(b)
+		total += int(lset.ByteSize())
 		if total > maxTrialBytes {
-			text := r.Line() + ": the labels have become too large to show"
-			return append(steps, status.Rule{Rule: text}), labels.EmptyLabels()
+			return steps, none, fmt.Errorf("rule %d: %w", n+1, errTooLarge)
 		}
-
-		b.Reset(lset)
 		steps = append(steps, status.Rule{Rule: r.Line(), Labels: status.HideLabels(lset), Kept: true, Miss: miss})
 	}
-	return steps, b.Labels()
+	return steps, b.Labels(), nil
+}
+
+// ReadLabels returns the labels in b. Unlike b.Labels, it keeps the order in which rules have added them, on
+// which the result of a later labelmap depends.
+func ReadLabels(b *labels.Builder) telemetry.Labels {
+	var list []labels.Label
+	b.Range(func(l labels.Label) { list = append(list, l) })
+	return labels.New(list...)
 }

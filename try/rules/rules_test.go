@@ -24,7 +24,10 @@ func applyText(t *testing.T, text, rules string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps, out := Apply(ls, list)
+	steps, out, err := Apply(ls, list)
+	if err != nil {
+		return err.Error()
+	}
 	if len(steps) > 0 && !steps[len(steps)-1].Kept {
 		return "dropped by " + steps[len(steps)-1].Rule
 	}
@@ -47,6 +50,8 @@ regex = "up|down" }`, `dropped by drop source_labels=["__name__"] regex="up|down
 	f(`job=api`, "relabel_configs:\n- action: labeldrop\n  regex: job\n", `{}`)
 	f(`job=api`, "write_relabel_config {\n action = \"labelmap\"\n regex = \"j(.*)\"\n}", `{job="api", ob="api"}`)
 	f(`job=api a=api`, "rule {\n action = \"KeepEqual\"\n source_labels = [\"job\"]\n target_label = \"a\"\n}", `{a="api", job="api"}`)
+	f(`job=api`, "- {target_label: z, replacement: first}\n- {target_label: a, replacement: last}\n- {action: labelmap, regex: a|z, replacement: job}",
+		`{a="last", job="last", z="first"}`)
 	f(`path="/a/{id}"`, ``, `{path="/a/{id}"}`)
 	f(`up{a="b"} 1 # {trace_id="x"} 0.5`, ``, `{__name__="up", a="b"}`)
 }
@@ -122,7 +127,10 @@ func TestRulesBehaveAsInComponents(t *testing.T) {
 		valid++
 		b := labels.NewBuilder(ls)
 		kept := relabel.ProcessBuilder(b, args.Rules(other.Rules)...)
-		steps, got := Apply(ls, list)
+		steps, got, err := Apply(ls, list)
+		if err != nil {
+			t.Fatalf("%s: %v", &text, err)
+		}
 		if steps[0].Kept != kept || (kept && !labels.Equal(got, b.Labels())) {
 			t.Fatalf("%s gives %s, %t; in a component %s, %t", &text, got, steps[0].Kept, b.Labels(), kept)
 		}
@@ -206,7 +214,7 @@ func FuzzTry(f *testing.F) {
 			return
 		}
 		if list, err := Parse(rules); err == nil {
-			Apply(ls, list)
+			_, _, _ = Apply(ls, list)
 		}
 	})
 }

@@ -77,10 +77,13 @@ func explainRules(c Component, in Input) (lines []string, err error) {
 	list := rules.Of(c.Arguments, "rule")
 	for _, before := range sets {
 		lines = append(lines, before.String())
-		steps, _ := rules.Apply(before, list)
+		steps, _, trialErr := rules.Apply(before, list)
 		for i, step := range steps {
 			lines = append(lines, fmt.Sprintf("  %d %s: %s", i+1, step.Rule, describeRule(before, step)))
 			before = step.Labels
+		}
+		if trialErr != nil {
+			lines = append(lines, "  "+trialErr.Error())
 		}
 		lines = append(lines, "")
 	}
@@ -96,7 +99,7 @@ func describeRule(before telemetry.Labels, step status.Rule) string {
 	case step.Miss != "" && labels.Equal(status.HideLabels(before), step.Labels):
 		return step.Miss
 	}
-	return describeChange(listPairs(before), listPairs(step.Labels))
+	return describeChange(listPairs(status.HideLabels(before)), listPairs(step.Labels))
 }
 
 func listPairs(lset telemetry.Labels) (pairs []string) {

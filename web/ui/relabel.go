@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,6 +28,7 @@ type relabelPage struct {
 	LabelsFault, RulesFault string        // parse errors
 	Tried                   *relabelTrace // nil: there are no rules, or no labels
 	After                   []labelPair
+	ForLoki                 []labelPair // After as loki.write sends it; nil: it renames no label
 
 	Input     string // for stages and statements
 	InputNote string // where Input comes from, or why there is none
@@ -35,6 +37,9 @@ type relabelPage struct {
 	Starts   []selectOption // components that series come from
 	Start    string         // the one chosen
 	Arrivals []seriesDestination
+
+	HasMaskedInput  bool // the form has a mask in place of a secret
+	HasMaskedResult bool
 }
 
 // A seriesDestination is a place where a series is delivered or dropped.
@@ -43,6 +48,8 @@ type seriesDestination struct {
 	URL       string         // of the endpoint; "": the component has none
 	Ways      []relabelTrace // one trace per component on the path
 	Dropped   bool           // by the last trace
+	Tenant    string         // from a label; "": that of the endpoint
+	Unknown   string         // why the series is not followed beyond Component
 	Labels    []labelPair
 }
 
@@ -56,6 +63,7 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 
 	if rules.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
 		p.trySnippet(r.Context(), u.cfg)
+		p.findMasks(u.cfg.MaskSecrets)
 		return p, nil
 	}
 
@@ -64,14 +72,35 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 		p.RulesFault = err.Error()
 	}
 	if !ls.IsEmpty() && len(list) > 0 {
-		steps, after := rules.Apply(ls, list)
-		trace := newRelabelTrace(status.Relabelling{Before: ls, Steps: steps})
-		p.Tried = &trace
-		p.After = labelPairs(status.HideLabels(after))
+		p.tryRules(ls, list)
 	}
 
 	p.traceSeries(ls, u.cfg.Pipeline.Components())
+	p.findMasks(u.cfg.MaskSecrets)
 	return p, nil
+}
+
+func (p *relabelPage) tryRules(ls telemetry.Labels, list []*rules.Rule) {
+	trace, after, err := traceRules("", ls, list)
+	if err != nil {
+		p.RulesFault = err.Error()
+		return
+	}
+
+	p.Tried = &trace
+	p.After = labelPairs(status.HideLabels(after))
+	if sent, renamed := rules.RenameForLoki(after); len(renamed) > 0 {
+		p.ForLoki = labelPairs(status.HideLabels(sent))
+	}
+}
+
+// maskedText matches the text that replaces a secret.
+var maskedText = regexp.MustCompile(`\((redacted|secret)\b`)
+
+// findMasks sets the fields that say where secrets are masked. The server applies mask to the page later.
+func (p *relabelPage) findMasks(mask func([]byte) []byte) {
+	p.HasMaskedInput = maskedText.MatchString(p.Labels + p.Rules + p.Input)
+	p.HasMaskedResult = maskedText.Match(mask(fmt.Append(nil, p.Tried, p.Steps, p.Arrivals)))
 }
 
 // fillForm returns the page with the fields of its form. They hold what the user has entered, or the
@@ -168,18 +197,22 @@ func (t *seriesTracer) forwardFrom(c pipeline.ComponentState, ls telemetry.Label
 
 // visitComponent applies the rules of c to a series, and follows the result.
 func (t *seriesTracer) visitComponent(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
+	d := seriesDestination{Component: c.ID, Ways: traces}
 	switch c.Name {
 	case "prometheus.relabel":
-		trace, after := traceRules(c.ID, ls, rules.Of(c.Arguments, "rule"))
-		if trace.Dropped {
-			t.addDestination(seriesDestination{Component: c.ID, Ways: append(traces, trace), Dropped: true}, after)
-			return
+		after := d.applyRules(ls, rules.Of(c.Arguments, "rule"))
+		if after.IsEmpty() {
+			t.addDestination(d, after)
+		} else {
+			t.forwardFrom(c, after, d.Ways)
 		}
-		t.forwardFrom(c, after, append(traces, trace))
 	case "prometheus.remote_write":
 		t.visitRemoteWrite(c, ls, traces)
+	case "prometheus.echo":
+		t.addDestination(d, ls)
 	default:
-		t.addDestination(seriesDestination{Component: c.ID, Ways: traces}, ls)
+		d.Unknown = "this page cannot try " + c.Name + ", whose result depends on other data"
+		t.addDestination(d, ls)
 	}
 }
 
@@ -187,7 +220,7 @@ func (t *seriesTracer) visitComponent(c pipeline.ComponentState, ls telemetry.La
 func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	if external := rules.Field(c.Arguments, "external_labels"); external.Kind() == reflect.Map && external.Len() > 0 {
 		before := ls
-		ls = withExternal(ls, external)
+		ls = rules.AddExternalLabels(ls, external.Interface().(map[string]string))
 		traces = append(traces, newRelabelTrace(status.Relabelling{
 			Component: c.ID,
 			Before:    status.HideLabels(before),
@@ -201,42 +234,40 @@ func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.
 	}
 	for i := range endpoints.Len() {
 		e := endpoints.Index(i).Interface()
-		a := seriesDestination{Component: c.ID, Ways: slices.Clip(traces)}
+		d := seriesDestination{Component: c.ID, Ways: slices.Clip(traces)}
 		if url := rules.Field(e, "url"); url.Kind() == reflect.String {
-			a.URL = status.HidePasswords(url.String())
+			d.URL = status.HidePasswords(url.String())
 		}
 
 		after := ls
 		if list := rules.Of(e, "write_relabel_config"); len(list) > 0 {
-			trace, left := traceRules(c.ID, ls, list)
-			a.Ways = append(a.Ways, trace)
-			a.Dropped = trace.Dropped
-			after = left
+			after = d.applyRules(ls, list)
 		}
-		t.addDestination(a, after)
+		d.Tenant = after.Get(telemetry.TenantLabel)
+		t.addDestination(d, labels.NewBuilder(after).Del(telemetry.TenantLabel).Labels())
 	}
 }
 
-// withExternal adds the labels of a map that ls lacks.
-func withExternal(ls telemetry.Labels, external reflect.Value) telemetry.Labels {
-	b := labels.NewBuilder(ls)
-	for name, value := range external.Seq2() {
-		if ls.Get(name.String()) == "" {
-			b.Set(name.String(), value.String())
-		}
+// applyRules adds the rules of d's component to the path of a series. The result is empty if the path ends there.
+func (d *seriesDestination) applyRules(ls telemetry.Labels, list []*rules.Rule) telemetry.Labels {
+	trace, after, err := traceRules(d.Component, ls, list)
+	if err != nil {
+		d.Unknown = err.Error()
 	}
-	return b.Labels()
+	d.Ways = append(d.Ways, trace)
+	return after
 }
 
 // traceRules applies the rules of a component to a series, and returns the trace and the resulting
 // labels.
-func traceRules(id string, ls telemetry.Labels, list []*rules.Rule) (relabelTrace, telemetry.Labels) {
-	steps, after := rules.Apply(ls, list)
-	return newRelabelTrace(status.Relabelling{Component: id, Before: status.HideLabels(ls), Steps: steps}), after
+func traceRules(id string, ls telemetry.Labels, list []*rules.Rule) (relabelTrace, telemetry.Labels, error) {
+	steps, after, err := rules.Apply(ls, list)
+	return newRelabelTrace(status.Relabelling{Component: id, Before: status.HideLabels(ls), Steps: steps}), after, err
 }
 
-// addDestination records a destination with the final labels of the series.
-func (t *seriesTracer) addDestination(a seriesDestination, ls telemetry.Labels) {
-	a.Labels = labelPairs(status.HideLabels(ls))
-	t.destinations = append(t.destinations, a)
+// addDestination records a destination with the final labels of the series. Components drop a series without any.
+func (t *seriesTracer) addDestination(d seriesDestination, ls telemetry.Labels) {
+	d.Dropped = ls.IsEmpty() && d.Unknown == ""
+	d.Labels = labelPairs(status.HideLabels(ls))
+	t.destinations = append(t.destinations, d)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // A namedSink is a sink of which only the identity matters.
@@ -128,6 +129,35 @@ func TestRulesAreTriedOnThePage(t *testing.T) {
 	f("job=api", "- action: mend", "cannot read the rules: rule 1: unknown relabel action")
 	f("job", "rule {", "cannot read the rules: ")
 	f("job=~a", "", "cannot read the labels: ")
+	f("job=api", "- {source_labels: [job], target_label: log.level}", `log.level="api"`, `id="for-loki"`, `log_level="api"`)
+	f("job=api", "- {action: labeldrop, regex: job}", "No label is left")
+	f("a=xx", strings.Repeat("- {source_labels: [a, a], target_label: a}\n", 30), `id="rules-fault"`, "too large to show")
+	f(`{url="http://me:hush@shop/"}`, "- {target_label: a, replacement: b}", `id="masked"`)
+	f(`{url="http://me:(redacted)@shop/"}`, "- {target_label: a, replacement: b}", `id="masked-input"`)
+}
+
+func TestMaskIsNotShownAsTheEffectOfARule(t *testing.T) {
+	list, err := rules.Parse("- {target_label: a, replacement: b}")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var p relabelPage
+	p.tryRules(labelsOf("url", "http://me:hush@shop/"), list)
+	if got := p.Tried.Steps[0].Changes; len(got) != 1 || got[0].Name != "a" {
+		t.Errorf("the rule changes %v", got)
+	}
+}
+
+func TestTracingSaysWhereItStops(t *testing.T) {
+	all := relabelPipeline()
+	all[2].Name = "prometheus.aggregate"
+	p := relabelPage{Start: "prometheus.scrape.a"}
+	p.traceSeries(labelsOf("job", "api"), all)
+
+	if len(p.Arrivals) != 2 || !strings.Contains(p.Arrivals[0].Unknown, "cannot try prometheus.aggregate") || p.Arrivals[1].Unknown != "" {
+		t.Errorf("got %+v", p.Arrivals)
+	}
 }
 
 // The time to build a page should grow linearly with the number of components.

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,18 +16,48 @@ func (t *Table) TakeSnapshot() volume.Snapshot {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 
-	frozen := &Table{
+	frozen := t.freezeLocked()
+	return frozen.newSnapshot(frozen.yieldSeries)
+}
+
+// TakeVariantSnapshot is like TakeSnapshot for one variant. A series with a tenant has that as a label.
+func (t *Table) TakeVariantSnapshot(variant int) volume.Snapshot {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+
+	frozen := t.freezeLocked()
+	frozen.tenantOf = slices.Clone(t.tenantOf)
+	return frozen.newSnapshot(func(yield func([]uint32) bool) {
+		var ids []pair
+		for i, e := range frozen.entries {
+			if e.refCount == 0 {
+				continue
+			}
+
+			ids = appendVariantPairs(ids[:0], frozen.recordAt(uint32(i)), variant)
+			if tenant := frozen.FindTenantLocked(i, variant); tenant != 0 {
+				ids = append(ids, pair(tenant-1))
+			}
+			if len(ids) > 0 && !yield(ids) {
+				return
+			}
+		}
+	})
+}
+
+// freezeLocked returns a copy of the series that needs no lock. The caller must hold the read lock.
+func (t *Table) freezeLocked() *Table {
+	return &Table{
 		variants: t.variants,
+		live:     t.live,
 		slab:     t.slab,
 		entries:  slices.Clone(t.entries),
 		pairs:    pairTable{bytes: t.pairs.bytes, offsets: slices.Clone(t.pairs.offsets)},
 	}
-	return volume.Snapshot{
-		Size:   t.live,
-		Labels: len(frozen.pairs.offsets),
-		Label:  frozen.pairs.decodeLabel,
-		Series: frozen.yieldSeries,
-	}
+}
+
+func (t *Table) newSnapshot(series iter.Seq[[]uint32]) volume.Snapshot {
+	return volume.Snapshot{Size: t.live, Labels: len(t.pairs.offsets), Label: t.pairs.decodeLabel, Series: series}
 }
 
 // yieldSeries calls yield with the pairs of each series. It takes no lock, so t must not change.
@@ -49,12 +80,23 @@ func appendFirstPairs(ids []pair, record []byte) []pair {
 	for record[0] == 0 {
 		record = record[1:]
 	}
+	return appendVariantPairs(ids, record, 0)
+}
 
-	count, at := binary.Uvarint(record)
-	for range count {
-		p, n := binary.Uvarint(record[at:])
-		ids = append(ids, pair(p))
+// appendVariantPairs appends the pairs of one variant of a record.
+func appendVariantPairs(ids []pair, record []byte, variant int) []pair {
+	at := 0
+	for v := range variant + 1 {
+		count, n := binary.Uvarint(record[at:])
 		at += n
+
+		for range count {
+			p, n := binary.Uvarint(record[at:])
+			at += n
+			if v == variant {
+				ids = append(ids, pair(p))
+			}
+		}
 	}
 	return ids
 }
