@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,6 +27,8 @@ discovery.relabel "apps" {
 	targets = [TARGETS]
 	rule { // target rule
 		source_labels = ["job"]; regex = "hidden"; action = "drop" }
+	rule { // sibling rule
+		source_labels = ["instance"]; regex = "8"; action = "drop" }
 }
 prometheus.scrape "apps" {
 	targets = discovery.relabel.apps.output; scrape_interval = "2s"; scrape_timeout = "2s"; series_limit = 20
@@ -35,6 +38,26 @@ prometheus.scrape "unwired" { targets = [{__address__ = "HOST:24418", job = "unw
 prometheus.scrape "offline" {
 	targets = [{__address__ = "HOST:24418", job = "offline"}]; scrape_interval = "2s"; scrape_timeout = "2s"
 	clustering { enabled = true }; forward_to = [prometheus.remote_write.offline.receiver]
+}
+prometheus.scrape "copied" {
+	targets = [{__address__ = "HOST:24418", job = "copied", instance = "copied"}]; scrape_interval = "2s"; scrape_timeout = "2s"
+	clustering { enabled = true }; forward_to = [prometheus.relabel.copied.receiver]
+}
+prometheus.relabel "copied" {
+	forward_to = [prometheus.remote_write.copies.receiver]
+	rule { source_labels = ["__name__"]; regex = "loans"; action = "keep" }
+	rule { target_label = "__name__"; replacement = "derived" }
+	rule { target_label = "__tenant_id__"; replacement = "bank" }
+}
+prometheus.remote_write "copies" {
+	endpoint { url = "http://HOST:24418/samples" }
+	endpoint { url = "http://HOST:24418/down" }
+	endpoint { url = "http://HOST:24418/none"
+		write_relabel_config { source_labels = ["job"]; regex = "copied"; action = "drop" } }
+}
+prometheus.exporter.apache "web" { scrape_uri = "http://HOST:24418/down" }
+prometheus.scrape "web" {
+	targets = prometheus.exporter.apache.web.targets; scrape_interval = "2s"; scrape_timeout = "2s"; forward_to = []
 }
 prometheus.operator.servicemonitors "all" {
 	client { api_server = "API" }; clustering { enabled = true }; forward_to = [prometheus.remote_write.out.receiver]
@@ -77,6 +100,12 @@ loki.process "app" {
 		stage.drop { // drop stage
 			expression = "healthz" } }
 }
+loki.source.file "java" { targets = [{__path__ = sys.env("LOGS") + "/java.txt"}]; forward_to = [loki.process.java.receiver] }
+loki.process "java" {
+	forward_to = [loki.write.out.receiver]
+	stage.cri {}; stage.multiline { firstline = "^[0-9]" }
+	stage.regex { expression = "^(?P<at>[^ ]+)" }; stage.timestamp { source = "at"; format = "RFC3339" }
+}
 loki.relabel "app" {
 	forward_to = [loki.write.out.receiver]
 	rule { // line rule
@@ -99,6 +128,8 @@ func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request) {
 	case bytes.Contains(body, []byte("settled")):
 		http.Error(w, "label value too long", http.StatusBadRequest)
 	case r.URL.Path == "/empty":
+	case r.URL.Path == "/late":
+		fmt.Fprintf(w, "batches 1 %d\n", time.Now().Add(-3*time.Hour).UnixMilli())
 	case r.URL.Path == "/wide":
 		for id := range 30 {
 			fmt.Fprintf(w, "paths{id=\"%d\"} 1\n", id)
@@ -120,13 +151,13 @@ func startWhyFleet(t *testing.T) (c *cluster, config, logs string) {
 	api.Set("servicemonitors", &monitor)
 
 	var targets string
-	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty"} {
+	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty", "late", "late"} {
 		targets += fmt.Sprintf(`{__address__ = "%s:24418", __metrics_path__ = "/%s", job = %[2]q, __param_n = "%d", instance = "%[3]d"}, `, c.host, job, i)
 	}
 	config = strings.NewReplacer("; ", "\n", "HOST", c.host, "API", api.Config().Host, "TARGETS", targets).Replace(whyConfig)
 
 	logs = t.TempDir()
-	for name, text := range map[string]string{"app.log": "a\n", "skip.log": "a\n", "audit.txt": "a\n", "empty.log": ""} {
+	for name, text := range map[string]string{"app.log": "a\n", "skip.log": "a\n", "audit.txt": "a\n", "java.txt": "a\n", "empty.log": ""} {
 		check(t, os.WriteFile(filepath.Join(logs, name), []byte(text), 0o644))
 	}
 	check(t, os.Symlink("loop.txt", logs+"/loop.txt"))
@@ -144,6 +175,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	c, config, logs := startWhyFleet(t)
 	c.wait(15 * time.Second)
 	check(t, os.Chtimes(logs+"/app.log", time.Now(), time.Now()))
+	check(t, os.Chtimes(logs+"/java.txt", time.Now(), time.Now()))
 
 	at := func(comment string) string {
 		before, _, _ := strings.Cut(config, "// "+comment)
@@ -154,7 +186,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 		text, code := c.node("a").runFleet(append([]string{"why"}, args...)...)
 
 		outcomes := regexp.MustCompile(`(?m)^[a-z ]+, on `).FindAllString(text, -1)
-		hasOutcome := slices.Equal(slices.Compact(outcomes), []string{outcome + ", on "}) && (code == 0) == (outcome == "sent")
+		hasOutcome := strings.Join(slices.Compact(outcomes), "") == strings.ReplaceAll(outcome, " and ", ", on ")+", on " && (code == 0) == (outcome == "sent")
 		if !hasOutcome || !regexp.MustCompile(pattern).MatchString(text) || strings.Contains(text, "private") {
 			t.Errorf("why %q ends with %d; want %s and %s:\n%s", args, code, outcome, pattern, text)
 		}
@@ -180,6 +212,11 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("sent", `tenant "bank"`, `loans{job="shop"}`)
 	f("sent", `(?s)orders{cluster="eu", instance="\d", job="shop"} to .*Examined 3 of 3`, `orders{job="shop",cluster="eu"}`)
 	f("sent", "pushed, derived or renamed", `new_name{job="shop"}`)
+	f("waiting and dropped and sent", `(?s)Maintenance.*write_relabel_config 1.*/samples, tenant "bank"`, "derived")
+	f("not exposed", "the exporter has errors: .*503", `apache_accesses_total{job="integrations/apache"}`)
+	f("misdated", `3h0m\ds in the past`, `batches{job="late",instance="7"}`)
+	f("dropped and misdated", `(?s)instance="8".*`+at("sibling rule")+"rule 2", `batches{job="late"}`)
+	f("down", "503", "http://"+c.host+":24418/down?n=3")
 
 	f("not found", "no pattern matches it", logs+"/app.txt")
 	f("not found", "the pattern matches no file", `{job="typo"}`)
@@ -192,7 +229,11 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("dropped", at("line rule")+"rule 1", `{job="app",level="debug"}`, "--line=level=debug given")
 	f("waiting", "Maintenance", logs+"/audit.txt", "--line=given")
 	f("unknown", "no line is given", "app.log")
+	f("unknown", "no line is given", `{filename="`+logs+`/app.log"}`)
 	f("sent", `level="info"} to .*tenant "shop"`, logs+"/app.log", "--line=level=info given")
+	f("unknown", `\(multiline\) joins the line to an earlier one`, logs+"/java.txt", "--line=\tat given")
+	f("unknown", `\(cri\) joins the line to later ones`, logs+"/java.txt", "--line=2020-01-01T00:00:00Z stdout P given")
+	f("sent", "2020-01-01 08:00:00 UTC, .* in the past", logs+"/java.txt", "--line=2020-01-01T08:00:00Z given")
 
 	a := c.node("a")
 	a.checkFleetOutput(2, "why {job", "selector|expected|brace|operator")
@@ -201,4 +242,8 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	if _, page := a.get("/why?q=cache_hits"); !strings.Contains(page, "write_relabel_config 1") {
 		t.Errorf("the page does not name the rule:\n%s", page)
 	}
+
+	c.node("b").signal(syscall.SIGSTOP)
+	defer c.node("b").signal(syscall.SIGCONT)
+	f("unknown", "unknown, on b\n.*not examined", logs+"/app.log")
 }

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
@@ -63,7 +64,7 @@ func (s *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return s.pool
 func (s *operatorScraper) NewProbe(key owner.Key) *reachability.Target { return s.pools.NewProbe(key) }
 
 // ReadSeries fetches a target for divvy fleet why.
-func (s *operatorScraper) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {
+func (s *operatorScraper) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq2[telemetry.Labels, time.Time], []*relabel.Config, error) {
 	return s.pools.ReadSeries(ctx, key)
 }
 

@@ -3,6 +3,7 @@ package prometheus
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -46,7 +47,7 @@ func (s *prometheusScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]te
 func (s *prometheusScrape) NewProbe(key owner.Key) *reachability.Target { return s.pool.NewProbe(key) }
 
 // ReadSeries fetches a target for divvy fleet why. The component has no rules of its own.
-func (s *prometheusScrape) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {
+func (s *prometheusScrape) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq2[telemetry.Labels, time.Time], []*relabel.Config, error) {
 	series, err := s.pool.ReadSeries(ctx, key)
 	return series, nil, err
 }

@@ -1,11 +1,14 @@
 // Package explain has the query and the result of divvy fleet why. A trail is the path of a series or a line
 // through one node, up to the step where it ends. Package try/why finds them.
+//
+// Invariant: a trail ends as Sent only if its steps lead from a source to an endpoint, and none is a gap.
+//
+// Invariant: a merged report has NotFound only if every node has searched all its targets and logs.
 package explain
 
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -56,13 +59,17 @@ type Step struct {
 	Component string `json:"component,omitempty"`
 	Position  string `json:"position,omitempty"` // FILE:LINE
 	Text      string `json:"text"`
+
+	// IsGap says that the step could not be examined, for the reason in Text. Its trail cannot end as Sent.
+	IsGap bool `json:"isGap,omitempty"`
 }
 
-// An Outcome says how a trail ends.
+// An Outcome says how a trail ends. The zero value is Unknown.
 type Outcome string
 
 // The outcomes.
 const (
+	Unknown    Outcome = ""
 	NotFound   Outcome = "not found"
 	Down       Outcome = "down"
 	NotExposed Outcome = "not exposed"
@@ -72,11 +79,28 @@ const (
 	Lost       Outcome = "lost"
 	Renamed    Outcome = "renamed"
 	Aggregated Outcome = "aggregated"
+	Misdated   Outcome = "misdated"
 	Waiting    Outcome = "waiting"
 	Rejected   Outcome = "rejected"
-	Unknown    Outcome = "unknown"
 	Sent       Outcome = "sent"
 )
+
+const unknownText = "unknown"
+
+// String returns the outcome as users read it.
+func (o Outcome) String() string { return cmp.Or(string(o), unknownText) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (o *Outcome) UnmarshalText(text []byte) error {
+	*o = Outcome(text)
+	if *o == unknownText {
+		*o = Unknown
+	}
+	return nil
+}
 
 // Evidence says how sure it is that a trail is about the wanted item. A report has only the best trails.
 type Evidence int
@@ -100,6 +124,17 @@ type Trail struct {
 	Evidence Evidence `json:"evidence"`
 	Variant  string   `json:"variant,omitempty"` // tells apart trails that end at the same place, such as by their tenant
 	Awaited  string   `json:"awaited,omitempty"` // the URL of an endpoint to which other nodes must deliver first
+
+	// IsSibling says that the target is dropped from among others that may have the item. Its trail is shown
+	// beside theirs, although it has less evidence.
+	IsSibling bool `json:"isSibling,omitempty"`
+}
+
+// isComplete reports whether t leads from a source to an endpoint without a gap.
+func (t Trail) isComplete() bool {
+	hasSource := slices.ContainsFunc(t.Steps, func(s Step) bool { return s.Stage == Source })
+	hasGap := slices.ContainsFunc(t.Steps, func(s Step) bool { return s.IsGap })
+	return hasSource && !hasGap && t.Steps[len(t.Steps)-1].Stage == Delivery
 }
 
 // A Report is the response of /api/v0/fleet/why, or one node's part of it.
@@ -109,21 +144,32 @@ type Report struct {
 	Examined int      `json:"examined"`
 	Notes    []string `json:"notes,omitempty"`  // about the limits of the result
 	Unseen   string   `json:"unseen,omitempty"` // a node's note for the case that no node finds the item
+
+	// Elsewhere is the number of matching targets that a node has discovered and leaves to others.
+	Elsewhere int `json:"elsewhere,omitempty"`
 }
 
 // Add adds t, or counts it with a trail that ends alike.
 func (r *Report) Add(t Trail) {
+	if t.Outcome == Sent && !t.isComplete() {
+		t.Outcome = Unknown
+	}
+
 	i := slices.IndexFunc(r.Trails, func(other Trail) bool { return other.findKey() == t.findKey() })
 	if i < 0 {
 		r.Trails = append(r.Trails, t)
 		return
 	}
 
+	// All nodes discover the same, so each has the inputs that are not collected.
 	same := &r.Trails[i]
-	same.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(same.Nodes, t.Nodes))))
-	if t.Evidence >= SameSource || t.Evidence == AnySource { // all nodes discover the same
+	isDistinct := t.Evidence != NoMatch && (t.Evidence != SimilarInput || slices.Equal(same.Nodes, t.Nodes))
+	if isDistinct {
 		same.Count += t.Count
 	}
+
+	same.IsSibling = same.IsSibling || t.IsSibling
+	same.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(same.Nodes, t.Nodes))))
 }
 
 func (t Trail) findKey() [5]string {
@@ -131,52 +177,7 @@ func (t Trail) findKey() [5]string {
 	return [5]string{string(t.Outcome), t.Job, t.Variant, last.Component, path.Base(last.Position)}
 }
 
-// maxTrails is about what fits on two screens.
-const maxTrails = 12
-
-// Merge combines the reports of all nodes. The trails of items that are sent come last.
-func Merge(parts []Report) (all Report) {
-	var trails []Trail
-	for _, part := range parts {
-		all.Matching += part.Matching
-		all.Examined += part.Examined
-		all.Notes = append(all.Notes, part.Notes...)
-		trails = append(trails, part.Trails...)
-	}
-	all.Notes = slices.Compact(slices.Sorted(slices.Values(all.Notes)))
-
-	best := NoMatch
-	hasItem := map[string]bool{} // by job
-	for _, t := range trails {
-		best = max(best, t.Evidence)
-		hasItem[t.Job] = hasItem[t.Job] || t.Evidence == SameItem
-	}
-
-	for _, t := range trails {
-		isOfSource := t.Evidence == SameSource || t.Evidence == AnySource
-		if t.Evidence == best || (isOfSource && t.Job != "" && hasItem[t.Job]) {
-			all.Add(t)
-		}
-	}
-
-	if best < SameItem && parts[0].Unseen != "" {
-		all.Notes = append(all.Notes, parts[0].Unseen)
-	}
-
-	rank := map[Outcome]int{NotExposed: -1, Sent: 1}
-	slices.SortStableFunc(all.Trails, func(a, b Trail) int { return cmp.Or(rank[a.Outcome]-rank[b.Outcome], cmp.Compare(a.Job, b.Job)) })
-
-	if more := len(all.Trails) - maxTrails; more > 0 {
-		all.Trails = all.Trails[:maxTrails]
-		all.Notes = append(all.Notes, fmt.Sprintf("Further results are not shown (%d). Add a job to the query.", more))
-	}
-	if all.Examined < all.Matching {
-		all.Notes = append(all.Notes, `The others may end differently. Add a job or an instance, as in NAME{job="shop"}.`)
-	}
-	return all
-}
-
-// IsSent reports whether all examined items are sent without a known error.
+// IsSent reports whether there are examined items, and all are sent without a known error.
 func (r Report) IsSent() bool {
-	return !slices.ContainsFunc(r.Trails, func(t Trail) bool { return t.Outcome != Sent })
+	return len(r.Trails) > 0 && !slices.ContainsFunc(r.Trails, func(t Trail) bool { return t.Outcome != Sent })
 }

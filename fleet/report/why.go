@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,17 +31,31 @@ func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, er
 	req := poll.Request{Want: poll.WantWhy, Why: q, Timeout: whyTimeout}
 	polled := poll.All(ctx, r.poller, req, func() explain.Report { return r.followHere(ctx, q) })
 
-	all := explain.Merge(polled.Values())
+	all := explain.Merge(listWhyParts(polled, r.cfg.ListPeers()))
 	for i, t := range all.Trails {
 		if t.Awaited != "" {
 			all.Trails[i] = addAwaitedError(t, r.Fleet(ctx).Nodes)
 		}
 	}
-
-	for _, s := range polled.Silent {
-		all.Notes = append(all.Notes, fmt.Sprintf("The targets and logs of node %s are not examined: %s.", s.Name, s.Reason))
-	}
 	return all, nil
+}
+
+// listWhyParts returns a part for each node, except those that have left as planned.
+func listWhyParts(polled poll.Result[explain.Report], peers []fleet.Peer) (parts []explain.Part) {
+	for _, response := range polled.Responses {
+		parts = append(parts, explain.Part{Node: response.Node, Report: response.Value})
+	}
+	for _, s := range polled.Silent {
+		parts = append(parts, explain.Part{Node: s.Name, Failure: s.Reason})
+	}
+
+	for _, peer := range peers {
+		isListed := slices.ContainsFunc(parts, func(p explain.Part) bool { return p.Node == peer.Name })
+		if peer.Down && !isListed {
+			parts = append(parts, explain.Part{Node: peer.Name, HasDied: true})
+		}
+	}
+	return parts
 }
 
 // addAwaitedError ends a trail with the error of another node. A node that waits sends nothing, and so has none.
@@ -48,8 +63,13 @@ func addAwaitedError(t explain.Trail, nodes []fleet.Node) explain.Trail {
 	step := t.Steps[len(t.Steps)-1]
 	for i := range nodes {
 		for _, e := range nodes[i].Queues {
-			if e.Component == step.Component && e.URL == t.Awaited && e.Err != "" {
-				step.Text = fmt.Sprintf("the requests of node %s fail: %s", nodes[i].Name, e.Err)
+			failure := e.Err
+			if failure == "" && e.FailingTenants != nil {
+				failure = "those of some tenants; the last response was " + e.LastFailure
+			}
+
+			if e.Component == step.Component && e.URL == t.Awaited && failure != "" {
+				step.Text = fmt.Sprintf("the requests of node %s fail: %s", nodes[i].Name, failure)
 				t.Steps = append(t.Steps, step)
 				return t
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -50,7 +51,7 @@ func (s *settings) newProbe(id *identity) *reachability.Target {
 }
 
 // ReadSeries fetches a target outside its schedule, and returns its series. It produces no samples.
-func (p *Pool) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], error) {
+func (p *Pool) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq2[telemetry.Labels, time.Time], error) {
 	set, id := p.findIdentity(key)
 	if id == nil {
 		return nil, errors.New("the target has just been removed")

@@ -19,6 +19,9 @@ type Item struct {
 	// the time in the sample, which survives a conversion between lines and OTLP, and the name or
 	// body. The first key that two items both have decides whether they are the same.
 	Keys [3]string
+
+	meta   telemetry.Labels // of a line
+	timeNs int64            // of a line; 0: it comes from the clock
 }
 
 // The fields of a flattened item that make up its keys.

@@ -116,7 +116,9 @@ type lineRecorder struct{ *recorder }
 func (r lineRecorder) Append(_ context.Context, list []logs.Entry) error {
 	for _, e := range list {
 		text := e.Stream.Labels.String()
+		timeNs := int64(0)
 		if !r.isCurrent(e.Time) {
+			timeNs = e.Time
 			text = time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + text
 		}
 		if !e.Meta.IsEmpty() {
@@ -127,6 +129,8 @@ func (r lineRecorder) Append(_ context.Context, list []logs.Entry) error {
 			Text:   fmt.Sprintf("%s %s", text, e.Line),
 			Stream: e.Stream.Labels,
 			Keys:   [3]string{formatKey(e.At), r.formatTimeKey(e.Time), string(e.Line)},
+			meta:   e.Meta.Copy(),
+			timeNs: timeNs,
 		})
 	}
 	return nil

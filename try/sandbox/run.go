@@ -32,6 +32,9 @@ type Input struct {
 	Until     string           // the component whose input is the output; empty: the next one
 	Labels    telemetry.Labels // labels of the lines, or added to the labels in Text
 	Text      string
+
+	meta   telemetry.Labels // of the lines
+	timeNs int64            // of the lines; 0: the start of the run
 }
 
 // A run holds the components that one Input passes through.
@@ -121,7 +124,7 @@ func (r *run) feedInput(ctx context.Context, first Component, in Input) error {
 func (r *run) feedLines(ctx context.Context, sink logs.Sink, in Input) error {
 	stream := &logs.Stream{Labels: in.Labels}
 	for _, line := range splitLines(in.Text) {
-		entry := logs.Entry{Stream: stream, Time: r.recorder.start.UnixNano(), Line: []byte(line)}
+		entry := logs.Entry{Stream: stream, Time: cmp.Or(in.timeNs, r.recorder.start.UnixNano()), Line: []byte(line), Meta: in.meta}
 		if err := sink.Append(ctx, []logs.Entry{entry}); err != nil {
 			return err
 		}

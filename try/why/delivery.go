@@ -13,11 +13,15 @@ import (
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/logs/push"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/try/plan"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // write follows an item to each endpoint of a writer.
@@ -26,9 +30,15 @@ func (s *search) write(i item, c plan.Component) {
 		s.end(explain.Dropped, i.with(s.at(explain.Delivery, c.ID), "it has no endpoint"))
 	}
 
-	b := labels.NewBuilder(labels.FromMap(c.External))
-	i.labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
-	i.labels = b.Labels()
+	if s.Pipeline.FindKind(c.ID).Data == live.Logs {
+		sent, tenant, renamed := push.PreviewLabels(i.labels, c.External)
+		i.labels = labels.NewBuilder(sent).Set(telemetry.TenantLabel, tenant).Labels()
+		if len(renamed) > 0 {
+			i = i.with(s.at(explain.Delivery, c.ID), "it renames %s, which Loki cannot parse", humanize.List(renamed))
+		}
+	} else {
+		i.labels = rules.AddExternalLabels(i.labels, c.External)
+	}
 
 	for n := range c.Rules {
 		if i.isUncertain {
@@ -49,7 +59,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	at := s.at(explain.Delivery, c.ID, graph.BlockIndex{Name: "endpoint", Index: n})
 	endpoints := slices.DeleteFunc(slices.Clone(s.Status.Queues), func(e status.Endpoint) bool { return e.Component != c.ID })
 	if n >= min(len(endpoints), len(c.Tenants)) {
-		s.end(explain.Unknown, i.with(at, "the endpoint is not running"))
+		s.end(explain.Unknown, i.withGap(at, "the endpoint is not running"))
 		return
 	}
 
@@ -57,6 +67,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	tenant := cmp.Or(ownTenant, c.Tenants[n])
 	i.labels = labels.NewBuilder(i.labels).Del(telemetry.TenantLabel).Labels()
 	i.Variant = tenant
+	s.delivered = append(s.delivered, i.labels)
 
 	destination := endpoints[n].URL
 	if tenant != "" {
@@ -66,9 +77,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 
 	hasCollided := i.mayCollide && names(i.loss, i.labels)
 	switch {
-	case i.Outcome != explain.Sent:
-	case i.isUncertain:
-		i.Outcome = explain.Unknown
+	case i.Outcome != explain.Unknown, i.isUncertain:
 	case i.isGuess && !s.wanted.Matches(i.labels):
 		i.Evidence = explain.AnySource
 		s.end(explain.NotExposed, i.with(at, "it never gets the labels of the query"))
@@ -76,7 +85,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	case !s.wanted.Matches(i.labels):
 		i.Outcome = explain.Renamed
 		i = i.with(at, "the query does not match these labels")
-	case i.loss != "" && (hasCollided || !s.isActive(c.ID, i.labels)):
+	case i.loss != "" && (hasCollided || !s.isActive(c.ID, n, i.labels, ownTenant)):
 		i.Steps = i.Steps[:2] // up to its source
 		s.end(explain.Lost, i.with(i.Steps[1], "samples are lost: %s", i.loss))
 		return
@@ -84,8 +93,16 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		i = i.with(at, "the writer has this series, but other samples of the metric are lost: %s", i.loss)
 	}
 
+	if text := describeTime(i.time, time.Now()); text != "" {
+		i = i.with(at, "%s", text)
+		if i.line == "" { // a given line may simply be an old one
+			i.Outcome = cmp.Or(i.Outcome, explain.Misdated)
+		}
+	}
+
 	outcome, text := judgeQueue(endpoints[n], tenant)
-	if lossOutcome, loss := judgeLosses(endpoints[n], s.Status.Findings, i.labels); outcome == "" || lossOutcome == explain.Rejected {
+	lossOutcome, loss := judgeLosses(endpoints[n], s.Status.Findings, i.labels)
+	if outcome == explain.Sent || lossOutcome == explain.Rejected {
 		outcome = lossOutcome
 		text = loss
 	}
@@ -99,25 +116,45 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	if outcome == explain.Waiting { // one node may have the error, while the others wait for it
 		i.Variant += condition.FindReason(text)
 	}
-	if outcome == explain.Waiting && endpoints[n].WaitsFor != "" {
+	tenantErr, hasOwnQueue := endpoints[n].WaitingTenants[tenant]
+	mayAwaitPeer := endpoints[n].WaitsFor != "" || (hasOwnQueue && tenantErr == "")
+	if outcome == explain.Waiting && mayAwaitPeer {
 		i.Awaited = endpoints[n].URL
 	}
-	if outcome == explain.Unknown && i.Outcome != explain.Sent { // an earlier step knows more
-		outcome = i.Outcome
+	if outcome == explain.Sent || outcome == explain.Unknown { // an earlier step may know more
+		outcome = cmp.Or(i.Outcome, outcome)
 	}
-	s.end(cmp.Or(outcome, i.Outcome), i.with(at, "%s", text))
+	s.end(outcome, i.with(at, "%s", text))
 }
 
-func (s *search) isActive(writer string, series labels.Labels) bool {
-	return slices.ContainsFunc(s.active[writer], func(other labels.Labels) bool { return labels.Equal(series, other) })
+// A query for the present finds no item whose time is outside these limits.
+const (
+	maxAge  = 5 * time.Minute // PromQL's lookback
+	maxLead = time.Minute     // allows for clocks that differ
+)
+
+// describeTime returns a warning about the timestamp of an item, or "" if it is current or zero.
+func describeTime(at, now time.Time) string {
+	const text = "its timestamp is %s, %s in the %s, so only a query for that time finds it"
+
+	shown := at.UTC().Format("2006-01-02 15:04:05 MST")
+	switch {
+	case at.IsZero():
+	case now.Sub(at) > maxAge:
+		return fmt.Sprintf(text, shown, now.Sub(at).Round(time.Second), "past")
+	case at.Sub(now) > maxLead:
+		return fmt.Sprintf(text, shown, at.Sub(now).Round(time.Second), "future")
+	}
+	return ""
 }
 
 // maxDelay is the delay that the status tolerates.
 const maxDelay = 8 * time.Second
 
-// judgeLosses returns whether the recent losses of an endpoint concern an item. The outcome is empty if all of
+// judgeLosses returns whether the recent losses of an endpoint concern an item. The outcome is Sent if all of
 // them are known to be about others.
 func judgeLosses(e status.Endpoint, findings []accounting.Finding, item labels.Labels) (outcome explain.Outcome, text string) {
+	outcome = explain.Sent
 	text = "sent without a known error"
 	for _, f := range findings {
 		if f.Kind != accounting.Discards || f.Component != e.Component || f.Endpoint != e.URL {
@@ -131,16 +168,16 @@ func judgeLosses(e status.Endpoint, findings []accounting.Finding, item labels.L
 		case f.Example == "" && !strings.Contains(f.Response, "{"):
 			outcome = explain.Unknown
 			text = fmt.Sprintf("the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
-		case outcome == "" && f.Example == "": // the response names only the first of the rejected items
+		case outcome == explain.Sent && f.Example == "": // the response names only the first of the rejected items
 			text = "sent without a known error, but it may be among the data that the receiver rejects: " + reason
-		case outcome == "":
+		case outcome == explain.Sent:
 			text = "sent without a known error; the receiver rejects other data, which divvy fleet status names"
 		}
 	}
 	return outcome, text
 }
 
-// judgeQueue returns the state of a tenant's queue. The outcome is empty if it delivers in time.
+// judgeQueue returns the state of a tenant's queue. The outcome is Sent if it delivers in time.
 func judgeQueue(e status.Endpoint, tenant string) (explain.Outcome, string) {
 	tenantErr, hasOwnQueue := e.WaitingTenants[tenant]
 	isBehind := e.Delay() > maxDelay
@@ -167,7 +204,7 @@ func judgeQueue(e status.Endpoint, tenant string) (explain.Outcome, string) {
 	case isBehind:
 		return explain.Waiting, fmt.Sprintf("waiting: the queue is %s behind", e.Delay().Round(time.Second))
 	}
-	return "", ""
+	return explain.Sent, ""
 }
 
 func findTenantError(e status.Endpoint, tenant string) string {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,11 +26,14 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // maxTraced is the number of dropped targets that a component traces, rule by rule.
-const maxTraced = 20
+const maxTraced = 500
+
+const podLabel = "__meta_kubernetes_pod_uid"
 
 // A monitorLister is a component that gets its jobs from objects of the Prometheus Operator.
 type monitorLister interface {
@@ -37,7 +41,8 @@ type monitorLister interface {
 	ListIdleMonitors() map[string]string
 }
 
-// searchDiscovery says why no target or log has the labels or the name of the query.
+// searchDiscovery says why targets or logs with the labels or the name of the query are not collected. Its last
+// trail is for the case that no node finds anything.
 func (s *search) searchDiscovery() {
 	for id, r := range s.Pipeline.ComponentsAs[component.Relabeller]() {
 		s.searchDropped(id, r)
@@ -46,7 +51,7 @@ func (s *search) searchDiscovery() {
 	i := newItem(labels.EmptyLabels(), explain.NoMatch)
 	anywhere := explain.Step{Stage: explain.Discovery}
 	if len(s.wanted) == 0 {
-		i = i.with(anywhere, "never found: no log has this name, and no pattern matches it%s", describeSimilar(s.query.Text, s.searchPatterns()))
+		i = i.with(anywhere, "never found: no log or target has this name, and no pattern matches it%s", describeSimilar(s.query.Text, s.searchPatterns()))
 	} else {
 		i = i.with(anywhere, "never found: no target or log has these labels%s", describeSimilar(s.findValue(model.JobLabel), s.listJobs()))
 		i = i.with(anywhere, "if a page, rule or stage sets them later, ask for the metric's name or the log's path alone")
@@ -76,11 +81,18 @@ func (s *search) searchDropped(id string, r component.Relabeller) {
 	isUnused := len(c.ReferencedBy) == 0 && c.ModuleID == "" && !s.Pipeline.FindKind(id).Traits.Has(component.Scrapes)
 
 	found := 0
+	keptPods := map[string]bool{} // of the kept targets like the wanted one; "" for those of no pod
 	traces := r.Explain(func(before, after labels.Labels) bool {
 		if before.IsEmpty() { // monitors ask in this way whether to compute their dropped targets
 			return len(s.wanted) > 0
 		}
-		if (!after.IsEmpty() && !isUnused) || !s.resembles(before, feedsJob) {
+		if !after.IsEmpty() && !isUnused {
+			if s.resembles(after, feedsJob) {
+				keptPods[before.Get(podLabel)] = true
+			}
+			return false
+		}
+		if !s.resembles(before, feedsJob) {
 			return false
 		}
 
@@ -90,15 +102,40 @@ func (s *search) searchDropped(id string, r component.Relabeller) {
 
 	for _, t := range traces {
 		name := cmp.Or(t.Before.Get(filematch.Path), t.Before.Get(model.AddressLabel))
-		i := newItem(t.Before, explain.SimilarInput).with(explain.Step{Stage: explain.Discovery}, "found %s", name)
+		i := newItem(t.Before, explain.SimilarInput).with(explain.Step{Stage: explain.Discovery}, "found %s %s", name, formatIdentity(t.Before))
 
 		if isUnused {
 			s.end(explain.Dropped, i.with(s.at(explain.Discovery, id), "no component uses its output"))
 		} else if last := len(t.Steps) - 1; last >= 0 {
 			at := s.at(explain.Discovery, id, graph.BlockIndex{Name: "rule", Index: last})
+			i.IsSibling = s.isSibling(t, keptPods)
+			i.Variant = strconv.FormatBool(i.IsSibling)
 			s.end(explain.Dropped, i.with(at, "rule %d (%s) drops the target", last+1, t.Steps[last].Rule))
 		}
 	}
+}
+
+// isSibling reports whether a dropped target belongs with those that its component keeps for the query. The
+// other ports of a kept pod do not, nor do the unrelated targets from which a keep rule selects a job.
+func (s *search) isSibling(t status.Relabelling, keptPods map[string]bool) bool {
+	pod := t.Before.Get(podLabel)
+	if len(keptPods) == 0 || (pod != "" && keptPods[pod]) {
+		return false
+	}
+
+	isSelection := strings.HasPrefix(t.Steps[len(t.Steps)-1].Rule, "keep")
+	return !isSelection || s.resembles(t.Before, false)
+}
+
+// formatIdentity returns the labels of a discovered target without the internal ones, apart from its pod.
+func formatIdentity(target labels.Labels) string {
+	b := labels.NewBuilder(target)
+	target.Range(func(l labels.Label) {
+		if strings.HasPrefix(l.Name, model.ReservedLabelPrefix) && l.Name != "__meta_kubernetes_pod_name" {
+			b.Del(l.Name)
+		}
+	})
+	return formatLabels(b.Labels())
 }
 
 // feedsJob reports whether the wanted job is named by a rule of the component, or by a scrape of its targets.
@@ -176,7 +213,7 @@ func (s *search) searchPatterns() (patterns []string) {
 
 		for _, t := range targets {
 			patterns = append(patterns, t.Get(filematch.Path))
-			if s.matchesPath(t.Get(filematch.Path)) {
+			if s.report.Matching == 0 && s.matchesPath(t.Get(filematch.Path)) {
 				s.explainUnread(c.ID, t)
 			}
 		}
@@ -207,10 +244,17 @@ func (s *search) explainUnread(id string, target labels.Labels) {
 
 // notePushed says that the item may come from a sender.
 func (s *search) notePushed() {
+	if len(s.wanted) == 0 {
+		return
+	}
+
+	mayBeSeries := s.query.Line == ""
+	mayBeLine := s.findValue(model.MetricNameLabel) == ""
+
 	var listeners []string
 	for _, c := range s.Model.Components {
 		kind := s.Pipeline.FindKind(c.ID)
-		hasSignal := kind.Data == live.Metrics || kind.Data == live.OpenTelemetry
+		hasSignal := kind.Data == live.OpenTelemetry || (kind.Data == live.Metrics && mayBeSeries) || (kind.Data == live.Logs && mayBeLine)
 		if hasSignal && kind.Role.IsSource() && !kind.Traits.Has(component.Scrapes|component.OnlyReads) {
 			listeners = append(listeners, c.ID)
 		}

@@ -92,31 +92,88 @@ func (s *search) followLog(ctx context.Context, l status.Source) {
 		i.Outcome = explain.Quiet
 		progress = "the log is quiet: " + progress
 	}
-	s.forward(ctx, i.with(at, "%s", progress), l.Component)
+
+	i = i.with(at, "%s", progress)
+	if i.isUncertain {
+		i = i.withGap(at, "the labels of its lines are not known")
+	}
+	s.forward(ctx, i, l.Component)
 }
+
+// maxParts is the number of lines that are followed after a stage has split one.
+const maxParts = 10
 
 // processLine passes the line through a new instance of a component.
 func (s *search) processLine(ctx context.Context, i item, id string) {
 	state, _ := s.Pipeline.Component(id)
 	c := pipeline.Evaluated{ID: id, Kind: s.Pipeline.FindKind(id), Arguments: state.Arguments}
 
-	// Rules need no text.
-	output, steps, err := sandbox.ProcessLine(ctx, c, sandbox.Line{Labels: i.labels, Text: cmp.Or(i.line, "-")})
+	line := sandbox.Line{Labels: i.labels, Meta: i.meta, Text: cmp.Or(i.line, "-")} // rules need no text
+	if !i.time.IsZero() {
+		line.Time = i.time.UnixNano()
+	}
+	result, err := sandbox.ProcessLine(ctx, c, line)
 	if err != nil {
-		s.end(explain.Unknown, i.with(s.at(explain.Processing, id), "it cannot be tried: %s", err))
+		s.end(explain.Unknown, i.withGap(s.at(explain.Processing, id), "it cannot be tried: %s", err))
 		return
 	}
 
-	dropper := "it"
-	for _, step := range steps {
+	i, dropper, isKnown := s.addStages(i, id, result)
+	at := s.at(explain.Processing, id, parseStepName(dropper)...)
+	switch {
+	case !isKnown:
+		s.end(explain.Unknown, i)
+		return
+	case len(result.Output) == 0:
+		s.end(explain.Dropped, i.with(at, "%s drops the line", cmp.Or(dropper, "it")))
+	case dropper != "":
+		s.end(explain.Dropped, i.with(at, "%s drops a part of the line", dropper))
+	}
+
+	at = s.at(explain.Processing, id)
+	if len(result.Output) > maxParts {
+		i = i.withGap(at, "it becomes %d lines, of which %d are followed", len(result.Output), maxParts)
+	}
+	for _, out := range result.Output[:min(len(result.Output), maxParts)] {
+		s.forward(ctx, i.withLine(out).with(at, "passes"), id)
+	}
+}
+
+// withLine returns the item as a component has forwarded it.
+func (i item) withLine(out sandbox.Line) item {
+	i.labels = out.Labels
+	i.meta = out.Meta
+	if i.line != "" {
+		i.line = out.Text
+	}
+
+	i.time = time.Time{}
+	if out.Time != 0 {
+		i.time = time.Unix(0, out.Time)
+	}
+	return i
+}
+
+// addStages adds a step for each notable stage, and returns the stage or rule that has dropped the line, if any.
+// isKnown is false if the fate of the line depends on other lines, or on chance.
+func (s *search) addStages(i item, id string, result sandbox.LineResult) (_ item, dropper string, isKnown bool) {
+	for _, step := range result.Steps {
 		at := s.at(explain.Processing, id, parseStepName(step.Step)...)
+		isJoiner := strings.HasSuffix(step.Step, "(multiline)")
+		isHeld := step.Step == result.HeldBy
+
 		switch {
-		case step.Counts.In() > 0 && dropsByChance.MatchString(step.Step):
-			i.Outcome = explain.Unknown
-			i = i.with(at, "%s drops some lines, whatever their text", step.Step)
+		case step.Counts.In() == 0:
+		case isJoiner && isHeld:
+			i = i.with(at, "%s begins an entry with the line; it is tried without the lines that follow", step.Step)
+		case isJoiner:
+			return i.withGap(at, "%s joins the line to an earlier one; ask for the first line of that entry", step.Step), "", false
+		case isHeld:
+			return i.withGap(at, "%s joins the line to later ones; give the whole line", step.Step), "", false
+		case dropsByChance.MatchString(step.Step):
+			i = i.withGap(at, "%s drops some lines, whatever their text", step.Step)
 			if step.Counts.Dropped > 0 {
-				s.end(explain.Unknown, i)
-				return
+				return i, "", false
 			}
 		case step.Counts.Errors > 0:
 			i = i.with(at, "%s fails: %s", step.Step, step.Last.Error)
@@ -126,17 +183,7 @@ func (s *search) processLine(ctx context.Context, i item, id string) {
 			dropper = step.Step
 		}
 	}
-
-	if len(output) == 0 {
-		s.end(explain.Dropped, i.with(s.at(explain.Processing, id, parseStepName(dropper)...), "%s drops the line", dropper))
-		return
-	}
-
-	i.labels = output[0].Labels
-	if i.line != "" {
-		i.line = output[0].Text
-	}
-	s.forward(ctx, i.with(s.at(explain.Processing, id), "passes"), id)
+	return i, dropper, true
 }
 
 var dropsByChance = regexp.MustCompile(`^stage .*\b(sampling|limit)\)$`)

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/try/plan"
+	"github.com/divvy-collector/divvy/try/rules"
 )
 
 // forward follows an item from a component to each of its receivers.
@@ -35,14 +36,14 @@ func (s *search) visit(ctx context.Context, i item, c plan.Component) {
 	at := s.at(explain.Processing, c.ID)
 	skip := func(reason string) {
 		i.isUncertain = true
-		s.forward(ctx, i.with(at, "not tried, because %s", reason), c.ID)
+		s.forward(ctx, i.withGap(at, "not tried, because %s", reason), c.ID)
 	}
 
 	switch {
 	case kind.Traits.Has(component.StoresQueue):
 		s.write(i, c)
 	case kind.Traits.Has(component.ConvertsSamples | component.ConvertsLines):
-		s.end(explain.Unknown, i.with(at, "it becomes OTLP, which cannot be followed; use divvy fleet top or tap"))
+		s.end(explain.Unknown, i.withGap(at, "it becomes OTLP, which cannot be followed; use divvy fleet top or tap"))
 	case kind.Role == accounting.RoleWriter:
 		s.end(explain.Dropped, i.with(at, "it only prints the data"))
 	case i.isUncertain:
@@ -95,7 +96,13 @@ func (s *search) applyRules(i item, list []*relabel.Config, describe func(n int)
 				i = i.with(at, "%s renames the series: it changes or removes %s", name, m.Name)
 			}
 		}
-		i.labels = b.Labels()
+
+		i.labels = rules.ReadLabels(b)
+		if i.labels.IsEmpty() && n == len(list)-1 {
+			at, name := describe(n)
+			s.end(explain.Dropped, i.with(at, "no label is left after %s, so the series is dropped", name))
+			return i, false
+		}
 	}
 	return i, true
 }

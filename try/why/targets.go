@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"net/url"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -20,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/targets"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -30,14 +34,45 @@ const (
 
 // A page is the part of a target's response that concerns the query.
 type page struct {
-	series []labels.Labels
+	series []sample
 	names  map[string]bool   // of all its metrics
 	rules  []*relabel.Config // of its monitor
 	err    error
 }
 
+// A sample is a series on a page.
+type sample struct {
+	labels labels.Labels
+	time   time.Time // zero: that of the scrape
+}
+
+// selectByAddress returns a selector for the health of the targets whose address is the query, or nil.
+func (s *search) selectByAddress() selector.Selector {
+	text := s.query.Text
+	mayBeAddress := len(s.wanted) == 0 || strings.Contains(text, ":") // host:80 is also the name of a metric
+	if !mayBeAddress || s.query.Line != "" {
+		return nil
+	}
+
+	var instances []string
+	for _, t := range s.Targets {
+		instance := t.Labels.Get(model.InstanceLabel)
+		u, err := url.Parse(t.URL)
+		if err == nil && slices.Contains([]string{instance, t.URL, u.Host, u.Hostname()}, text) {
+			instances = append(instances, regexp.QuoteMeta(instance))
+		}
+	}
+
+	instance, err := labels.NewMatcher(labels.MatchRegexp, model.InstanceLabel, strings.Join(instances, "|"))
+	if len(instances) == 0 || err != nil {
+		return nil
+	}
+	return selector.Selector{labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, "up"), instance}
+}
+
 // followTargets follows the wanted series from the targets that this node owns.
 func (s *search) followTargets(ctx context.Context) {
+	s.delivered = nil // streams explain no series
 	s.loadActive()
 	owned := s.selectTargets()
 	examined := owned[:min(len(owned), s.query.Limit)]
@@ -59,9 +94,7 @@ func (s *search) followTargets(ctx context.Context) {
 	for i, t := range examined {
 		s.followPage(ctx, t, pages[i])
 	}
-	if !slices.ContainsFunc(pages, func(p page) bool { return len(p.series) > 0 }) {
-		s.followActive()
-	}
+	s.followActive(slices.ContainsFunc(pages, func(p page) bool { return len(p.series) > 0 }))
 }
 
 func (s *search) isOwned(t status.Target) bool {
@@ -75,7 +108,11 @@ func (s *search) selectTargets() []status.Target {
 	var rounds [][]status.Target
 	replicas := map[[2]string]int{}
 	for _, t := range s.Targets {
-		if !s.mayMatch(t.Labels) || !s.isOwned(t) || s.findReader(t) == nil {
+		if !s.mayMatch(t.Labels) || s.findReader(t) == nil {
+			continue
+		}
+		if !s.isOwned(t) {
+			s.report.Elsewhere++
 			continue
 		}
 
@@ -91,7 +128,7 @@ func (s *search) selectTargets() []status.Target {
 
 // A pageReader is a component that scrapes metrics.
 type pageReader interface {
-	ReadSeries(context.Context, owner.Key) (iter.Seq[labels.Labels], []*relabel.Config, error)
+	ReadSeries(context.Context, owner.Key) (iter.Seq2[labels.Labels, time.Time], []*relabel.Config, error)
 }
 
 func (s *search) findReader(t status.Target) pageReader {
@@ -106,7 +143,7 @@ func (s *search) readPage(ctx context.Context, t status.Target) page {
 	case t.Health == status.Down || reader == nil:
 		return page{}
 	case aggregation.IsScrapeReport(name):
-		return page{series: []labels.Labels{labels.NewBuilder(t.Labels).Set(model.MetricNameLabel, name).Labels()}}
+		return page{series: []sample{{labels: labels.NewBuilder(t.Labels).Set(model.MetricNameLabel, name).Labels()}}}
 	}
 
 	all, rules, err := reader.ReadSeries(ctx, t.Key)
@@ -115,13 +152,13 @@ func (s *search) readPage(ctx context.Context, t status.Target) page {
 	}
 
 	p := page{rules: rules, names: map[string]bool{}}
-	var incomplete []labels.Labels
-	for lset := range all {
+	var incomplete []sample
+	for lset, at := range all {
 		p.names[lset.Get(model.MetricNameLabel)] = true
 		if s.wanted.Matches(lset) && len(p.series) < maxFollowed {
-			p.series = append(p.series, lset)
+			p.series = append(p.series, sample{lset, at})
 		} else if s.mayMatch(lset) && len(incomplete) < maxFollowed {
-			incomplete = append(incomplete, lset)
+			incomplete = append(incomplete, sample{lset, at})
 		}
 	}
 
@@ -147,13 +184,13 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 		s.end(explain.Unknown, i.with(at, "its page could not be read within %s: %s", timeout, condition.Summarise(p.err)))
 	case len(p.series) > 0:
 	case p.names[name] && s.findValue(model.BucketLabel)+s.findValue(model.QuantileLabel) != "":
-		s.end(explain.NotExposed, i.with(at, "%s is on the page, but not with these labels; in le and quantile, 1 becomes 1.0", name))
+		s.endUnexposed(i.with(at, "%s is on the page, but not with these labels; in le and quantile, 1 becomes 1.0", name), t)
 	case p.names[name]:
-		s.end(explain.NotExposed, i.with(at, "%s is on the page, but not with these labels", name))
+		s.endUnexposed(i.with(at, "%s is on the page, but not with these labels", name), t)
 	default:
 		i.Job = s.findValue(model.JobLabel) // otherwise each unrelated job would have a trail
 		i.Variant = describeSimilar(name, slices.Collect(maps.Keys(p.names)))
-		s.end(explain.NotExposed, i.with(at, "the target is up, but %s is not on its page%s", cmp.Or(name, "the metric"), i.Variant))
+		s.endUnexposed(i.with(at, "the target is up, but %s is not on its page%s", cmp.Or(name, "the metric"), i.Variant), t)
 	}
 
 	for _, f := range s.Status.Findings {
@@ -164,10 +201,16 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	}
 
 	i.Evidence = explain.SameItem
-	for _, lset := range p.series {
-		series := i.with(at, "the target is up, and has %s", lset.Get(model.MetricNameLabel))
-		series.labels = lset
-		series.isGuess = s.lacksLabels(lset)
+	for _, exposed := range p.series {
+		name := exposed.labels.Get(model.MetricNameLabel)
+		series := i.with(at, "the target is up, and has %s", name)
+		if t.Health != status.Up {
+			series = i.withGap(at, "the target has %s, but this node has not scraped it yet", name)
+		}
+
+		series.labels = exposed.labels
+		series.time = exposed.time
+		series.isGuess = s.lacksLabels(exposed.labels)
 
 		series, isKept := s.applyRules(series, p.rules, func(n int) (explain.Step, string) {
 			return explain.Step{Stage: explain.Processing, Component: t.Component}, fmt.Sprintf("metricRelabelings %d of %s", n+1, t.Job)
@@ -178,33 +221,36 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	}
 }
 
-// loadActive sets s.active.
-func (s *search) loadActive() {
-	s.active = map[string][]labels.Labels{}
-	for id, snapshot := range s.Series {
-		s.active[id] = append(s.active[id], snapshot.Select(s.wanted, s.query.Limit*maxFollowed)...)
-	}
-}
-
-// followActive follows the wanted series that the writers have, although no examined page does.
-func (s *search) followActive() {
-	identify := func(lset labels.Labels) string { return lset.Get(model.JobLabel) + "/" + lset.Get(model.InstanceLabel) }
-
-	// A target keeps its series while it is down, and for a while after it has moved.
-	isStale := map[string]bool{}
-	for _, t := range s.Targets {
-		isStale[identify(t.Labels)] = t.Health == status.Down || !s.isOwned(t)
-	}
-
-	const text = "not known: the series is pushed, derived or renamed, or its target was not examined"
-	for id, list := range s.active {
-		for _, lset := range list[:min(len(list), maxFollowed)] {
-			if isStale[identify(lset)] {
-				continue
-			}
-
-			s.report.Trails = slices.DeleteFunc(s.report.Trails, func(t explain.Trail) bool { return t.Outcome == explain.NotExposed })
-			s.deliver(newItem(lset, explain.SameItem).with(explain.Step{Stage: explain.Source}, text), s.components[id], 0)
+// listExporterErrors returns the recent errors of the embedded exporter that serves a target, if any does.
+func (s *search) listExporterErrors(t status.Target) (list []accounting.Finding) {
+	serves := func(id string) bool { return strings.Contains(t.URL, "/component/"+id+"/metrics") }
+	for _, f := range s.Status.Findings {
+		isError := f.Kind == accounting.IsDown || f.Kind == accounting.HasErrors
+		if isError && serves(f.Component) {
+			list = append(list, f)
 		}
 	}
+
+	for _, c := range s.Status.Conditions {
+		if c.Code == condition.InputUnreadable && serves(c.Component) {
+			list = append(list, accounting.Finding{Kind: accounting.HasErrors, Component: c.Component, Reason: c.Detail})
+		}
+	}
+	return list
+}
+
+// endUnexposed ends the trail of a series that the page of a target lacks.
+func (s *search) endUnexposed(i item, t status.Target) {
+	outcome := explain.NotExposed
+	for _, f := range s.listExporterErrors(t) {
+		i.Job = t.Labels.Get(model.JobLabel)
+		at := s.at(explain.Source, f.Component)
+		if f.Kind == accounting.IsDown {
+			outcome = explain.Down
+			i = i.with(at, "the exporter cannot query its server: %s", f.Reason)
+		} else {
+			i = i.with(at, "the exporter has errors: %s", f.Reason)
+		}
+	}
+	s.end(outcome, i)
 }

@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -30,7 +29,6 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
-	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/try/plan"
 	"github.com/divvy-collector/divvy/try/rules"
 )
@@ -43,7 +41,6 @@ type Node struct {
 	View     owner.View
 	Targets  []status.Target
 	Logs     []status.Source
-	Series   iter.Seq2[string, volume.Snapshot] // the active ones, by writer
 }
 
 // timeout limits the requests and the stages of one query.
@@ -66,14 +63,16 @@ func Follow(ctx context.Context, n Node, q explain.Query) explain.Report {
 	}
 
 	s.followLogs(ctx)
-	if len(wanted) > 0 && q.Line == "" {
-		s.followTargets(ctx)
+	s.searchDiscovery()
+
+	if addressed := s.selectByAddress(); addressed != nil {
+		s.wanted = addressed
+	} else {
 		s.notePushed()
 	}
 
-	hasSource := slices.ContainsFunc(s.report.Trails, func(t explain.Trail) bool { return t.Evidence != explain.AnySource })
-	if s.report.Matching == 0 || !hasSource {
-		s.searchDiscovery()
+	if len(s.wanted) > 0 && q.Line == "" {
+		s.followTargets(ctx)
 	}
 	return s.report
 }
@@ -87,23 +86,26 @@ type search struct {
 
 	components map[string]plan.Component
 	compiled   map[*rules.Rule]*relabel.Config
-	active     map[string][]labels.Labels // the wanted series that each writer has
+	active     map[string][][]labels.Labels // the wanted series that each endpoint of a writer has
+	delivered  []labels.Labels              // of the items that have been followed to an endpoint
 }
 
 // An item is a series or a line on its way. A copy can take another branch.
 type item struct {
-	explain.Trail // its Outcome applies unless a later step has a worse one
+	explain.Trail // its Outcome, if known, applies unless a later step has a worse one
 
 	labels      labels.Labels
 	line        string
-	isGuess     bool   // it lacks the labels of the query, unless a later step adds them
-	isUncertain bool   // a component may have changed the labels, so later rules are not tried
-	loss        string // why the scrapes of its job lose samples
-	mayCollide  bool   // the loss is that of a later rule, which gives several series the same labels
+	meta        labels.Labels // of the line
+	time        time.Time     // zero: the time at which it is collected
+	isGuess     bool          // it lacks the labels of the query, unless a later step adds them
+	isUncertain bool          // a component may have changed the labels, so later rules are not tried
+	loss        string        // why the scrapes of its job lose samples
+	mayCollide  bool          // the loss is that of a later rule, which gives several series the same labels
 }
 
 func newItem(lset labels.Labels, evidence explain.Evidence) item {
-	t := explain.Trail{Outcome: explain.Sent, Job: lset.Get(model.JobLabel), Count: 1, Evidence: evidence}
+	t := explain.Trail{Job: lset.Get(model.JobLabel), Count: 1, Evidence: evidence}
 	return item{Trail: t, labels: lset}
 }
 
@@ -114,12 +116,24 @@ func (i item) with(at explain.Step, format string, args ...any) item {
 	return i
 }
 
+// withGap returns the item after a step that cannot be examined.
+func (i item) withGap(at explain.Step, format string, args ...any) item {
+	at.IsGap = true
+	return i.with(at, format, args...)
+}
+
 // at returns the place of a step: a component, or a block in it.
 func (s *search) at(stage, id string, blocks ...graph.BlockIndex) explain.Step {
 	return explain.Step{Stage: stage, Component: id, Position: s.Pipeline.Locate(id, blocks...)}
 }
 
 func (s *search) end(outcome explain.Outcome, i item) {
+	// Without the name of a metric, only the labels that a series gains can relate it to the query.
+	isUnrelated := i.isGuess && s.findValue(model.MetricNameLabel) == "" && !s.wanted.Matches(i.labels)
+	if isUnrelated && outcome != explain.Unknown {
+		return
+	}
+
 	i.Outcome = outcome
 	i.Nodes = []string{s.Status.Name}
 	s.report.Add(i.Trail)

@@ -17,9 +17,9 @@ func newWhy(s *session) *cobra.Command {
 		Use:   "why METRIC|LOG",
 		Short: "Say why a metric or a log line is missing",
 		Long: "Follow a series or a line through discovery, source, processing and delivery on all nodes, and print\n" +
-			"each step up to the one where it ends. Name a metric by a selector, and a log by its path, a part of its\n" +
-			"name, or its labels. The nodes fetch up to 60 targets once more. Nothing is delivered.\n\n" +
-			"The exit code is 0 if all examined items are sent without a known error, and otherwise 1.",
+			"each step up to the one where it ends. Name a metric by a selector, a target by its address, and a log by\n" +
+			"its path, a part of its name, or its labels. The nodes fetch up to 60 targets once more. Nothing is delivered.\n\n" +
+			"The exit code is 0 if all nodes respond and all examined items are sent without a known error, and otherwise 1.",
 		Example: "  divvy fleet why 'http_requests_total{job=\"shop\"}'\n" +
 			"  divvy fleet why /var/log/shop/app.log --line 'GET /healthz 200'",
 		Args: requireArgs(1, "a selector or the path of a log"),

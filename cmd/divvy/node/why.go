@@ -25,7 +25,6 @@ func (c *Collector) newFollower() func(context.Context, explain.Query) explain.R
 			View:     c.cluster.view().Load(),
 			Targets:  c.inventory.listTargets(),
 			Logs:     c.inventory.listLogSources(),
-			Series:   c.inventory.listSnapshots(""),
 		}
 		return why.Follow(ctx, node, q)
 	}

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"time"
 
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -140,7 +141,7 @@ func (p *Pools) NewProbe(key owner.Key) *reachability.Target {
 }
 
 // ReadSeries is like scrape.Pool.ReadSeries, and also returns the rules of the target's job.
-func (p *Pools) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq[telemetry.Labels], []*relabel.Config, error) {
+func (p *Pools) ReadSeries(ctx context.Context, key owner.Key) (iter.Seq2[telemetry.Labels, time.Time], []*relabel.Config, error) {
 	for _, pool := range p.sortedPools() {
 		if _, isListed := pool.Discovered(key); isListed {
 			series, err := pool.ReadSeries(ctx, key)

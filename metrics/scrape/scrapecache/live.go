@@ -67,18 +67,34 @@ func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 }
 
 // ListSeries yields the series of a page with the labels of the target, up to the first invalid line or the
-// timeout. It needs only the Rules, the Target and the content type of v.
-func (v *Visit) ListSeries(body []byte) iter.Seq[telemetry.Labels] {
-	return func(yield func(telemetry.Labels) bool) {
-		for lset := range v.listExposed(body, v.Target.Timeout) {
-			if !yield(v.Target.addLabels(lset, v.Rules.HonorLabels)) {
+// target's timeout. The time is zero unless the sample keeps a timestamp of its own.
+func (v *Visit) ListSeries(body []byte) iter.Seq2[telemetry.Labels, time.Time] {
+	return func(yield func(telemetry.Labels, time.Time) bool) {
+		for p, kind := range v.listSamples(body, v.Target.Timeout) {
+			var lset telemetry.Labels
+			p.Labels(&lset)
+			if !yield(v.Target.addLabels(lset, v.Rules.HonorLabels), v.readOwnTime(p, kind)) {
 				return
 			}
 		}
 	}
 }
 
-// listExposed is like ListSeries, without the labels of the target.
+func (v *Visit) readOwnTime(p textparse.Parser, kind textparse.Entry) time.Time {
+	var ms *int64
+	if kind == textparse.EntrySeries {
+		_, ms, _ = p.Series()
+	} else {
+		_, ms, _, _ = p.Histogram()
+	}
+
+	if ms == nil || !v.Rules.HonorTimestamps {
+		return time.Time{}
+	}
+	return time.UnixMilli(*ms)
+}
+
+// listExposed is like ListSeries, without times and the labels of the target.
 func (v *Visit) listExposed(body []byte, timeout time.Duration) iter.Seq[telemetry.Labels] {
 	return func(yield func(telemetry.Labels) bool) {
 		for p := range v.listSamples(body, timeout) {
