@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/base/memory"
+	"github.com/divvy-collector/divvy/base/vfs/vfstest"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
@@ -326,9 +326,7 @@ func TestAcknowledgedSpansSurviveKill(t *testing.T) {
 		want = append(want, fmt.Sprintf("span %d", i))
 		sendItem(t, a[0], "traces", want[i])
 	}
-	if err := os.CopyFS(after, os.DirFS(before)); err != nil { // the disk's state after kill -9
-		t.Fatal(err)
-	}
+	vfstest.CopyLiveDir(t, after, before)
 	node.stop()
 	startNode(t, t.TempDir(), fmt.Sprintf(receiverConfig, a[1:]...), end.kind())
 	startNode(t, after, fmt.Sprintf(directConfig, a[:2]...))

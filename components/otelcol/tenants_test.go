@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/intervalprocessor"
 
 	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/base/vfs/vfstest"
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/pipeline"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -197,9 +197,7 @@ func TestSamplerKeepsTenantsAcrossReloadAndCrash(t *testing.T) {
 	dir, crashed := t.TempDir(), t.TempDir()
 	n := startNode(t, dir, b.buildConfig("processor.tail_sampling", forwardTenant, samplerConfig("1h")))
 	sendEqualTraces(t, b.in)
-	if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
+	vfstest.CopyLiveDir(t, crashed, dir)
 
 	n.load(b.buildConfig("processor.tail_sampling", forwardTenant, samplerConfig("1s")))
 	b.awaitMatches(spanName, "a one", "b two")

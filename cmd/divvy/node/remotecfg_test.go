@@ -15,6 +15,8 @@ import (
 	"connectrpc.com/connect"
 	collectorv1 "github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1"
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
+
+	"github.com/divvy-collector/divvy/base/vfs/vfstest"
 )
 
 // A remoteServer serves the same configuration to every collector.
@@ -88,9 +90,7 @@ func TestRemoteConfigRunsAlongsideLocal(t *testing.T) {
 	server.Close()
 	again := startCollector(t, block+own, func(cfg *Config) {
 		cfg.StoragePath = c.dir + "/data2"
-		if err := os.CopyFS(cfg.StoragePath, os.DirFS(c.dir+"/data")); err != nil {
-			t.Fatal(err)
-		}
+		vfstest.CopyLiveDir(t, cfg.StoragePath, c.dir+"/data")
 	})
 	again.awaitComponents("loaded_by.remotecfg")
 	again.writeConfig(own)
