@@ -257,9 +257,9 @@ func TestRenameThereAndBackRestoresTheBytes(t *testing.T) {
 	})
 }
 
-// A short run takes a sample of the prefixes; package outline tests all of them.
+// Only make long tries every prefix with all features; package outline always reads all of them.
 func TestEditorHandlesEveryPrefix(t *testing.T) {
-	step := 1
+	step := testenv.Pick(7, 1)
 	if testenv.IsShort(t) {
 		step = 37
 	}
