@@ -48,9 +48,9 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./testkit/arch
 
 # In A,B+C+D, C and then D use the CPU time that the tests of A and then B leave while they wait.
-# Nothing runs beside slots: even with a low priority, packaging delays scrapes by a second.
+# package and chart use one core. Nothing runs beside slots, which needs both of two slow ones.
 TEST_STEPS = format divvy-slim promises+unit
-CI_STEPS   = build package+programs slots kube,ui,e2e+mixin+chart+lint+unit-heavy+unit-rest+race
+CI_STEPS   = build package,chart+programs slots kube,ui,e2e+mixin+lint+unit-heavy+unit-rest+race
 
 test: .cache/ci ## short tests of the light packages, and the promises with divvy-slim; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

@@ -23,6 +23,8 @@ LARGE := $(LARGE)|LoadIsEvenAgain|RebalancedRepeatedly|OthersStayInConflict|Cach
 LARGE := $(LARGE)|MergedIntoFewRequests|FoundWithFewRequests|FreshSamplesArriveAfterAConflict|SecondConflictLoses
 LARGE := $(LARGE)|PoisonStreamsArrive|RecoveredSeriesLoseNothing|RateLimitsDoNotShrink|LokiDecodesEncodedRecords
 LARGE := $(LARGE)|RejectedTenantDoesNotDelay|SamplesOfOneReplica|OutageBeyondWindow|RandomTemporaryRejections
+LARGE := $(LARGE)|DeadlyTargetEndsAtMost|RetriedWithGrowingBackoff|RateLimitedPeerIsNotOvertaken
+LARGE := $(LARGE)|ChangedPoolEqualsANewOne|RandomRemovalsDuringMoves
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
 IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
@@ -89,12 +91,17 @@ chart: .cache/ci build $(HELM) ## lint the Helm chart, and validate its configur
 manifests: build $(HELM) ## rewrite deploy/kubernetes from the chart
 	$(GO) test $(CHART) -run Manifests -rewrite
 
-# The tests of e2e run in four groups, one after the other. Tests that count slots have
+# The tests of e2e run in five groups, one after the other. Tests that count slots have
 # Slot in their names, and API servers need so much CPU time that they would delay scrapes.
 # A node uses about 5 % of a core in its first half minute, which limits -at-once.
 
+# The first test also profiles twenty processes. Beside eight others, it saturates two slow cores,
+# and scrapes are up to a second late.
+UPGRADES = ^Test(RollingUpgradeAndBackCostsNoSlot|LocalityIsRolledOutByAnUpgradeAtNoSlot)$$
+
 slots: .cache/ci programs ## the tests that count slots
-	@$(E2E) -run Slot -skip 'Kubernetes|$(PROMISED)' -timeout 15m -at-once 9
+	@$(E2E) -run Slot -skip 'Kubernetes|$(PROMISED)|$(UPGRADES)' -timeout 15m -at-once 7
+	@$(E2E) -run '$(UPGRADES)' -timeout 15m
 	@$(E2E) -run '^TestKubernetesChangesCostNoSlot$$' -timeout 15m -at-once 7
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package

@@ -68,6 +68,7 @@ func (u *unevenCluster) changeMembers() []string {
 // Three nodes of a release have evened out their load. They are upgraded one by one
 // and rolled back. No slot is missed or doubled, and the loans survive both ways.
 func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
+	testenv.RequireLong(t)
 	forEachRelease(t, oldestPeer, upgradeWithLoans)
 }
 
