@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -70,6 +71,7 @@ prometheus.relabel "trim" {
 	rule { // rename rule
 		source_labels = ["__name__"]; regex = "old_name"; target_label = "__name__"; replacement = "new_name" }
 	rule { source_labels = ["__name__"]; regex = "loans"; target_label = "__tenant_id__"; replacement = "bank" }
+	rule { source_labels = ["__name__"]; regex = "strays"; target_label = "instance"; replacement = "gone" }
 }
 prometheus.aggregate "sum" {
 	forward_to = [prometheus.remote_write.out.receiver]
@@ -116,7 +118,7 @@ loki.write "offline" { endpoint { url = "http://HOST:24418/down" } }
 `
 
 // serveWhy is all targets and receivers of whyConfig. It fails the test if a given line arrives.
-func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request) {
+func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request, emptiedScrapes *atomic.Int32) {
 	compressed, _ := io.ReadAll(r.Body)
 	body, _ := snappy.Decode(nil, compressed)
 
@@ -130,6 +132,9 @@ func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/empty":
 	case r.URL.Path == "/late":
 		fmt.Fprintf(w, "batches 1 %d\n", time.Now().Add(-3*time.Hour).UnixMilli())
+	case r.URL.Path == "/early":
+		fmt.Fprintf(w, "batches 1 %d\nstrays 1\n", time.Now().Add(time.Hour).UnixMilli())
+	case r.URL.Path == "/emptied" && emptiedScrapes.Add(1) > 2:
 	case r.URL.Path == "/wide":
 		for id := range 30 {
 			fmt.Fprintf(w, "paths{id=\"%d\"} 1\n", id)
@@ -142,7 +147,8 @@ func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request) {
 // startWhyFleet starts three nodes, of which only b has logs. It returns their configuration.
 func startWhyFleet(t *testing.T) (c *cluster, config, logs string) {
 	c = newCluster(t, 3)
-	server := c.serve(c.host+":24418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveWhy(t, w, r) }))
+	var emptiedScrapes atomic.Int32
+	server := c.serve(c.host+":24418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveWhy(t, w, r, &emptiedScrapes) }))
 	t.Cleanup(func() { server.Close() })
 
 	api := kubefake.Start(t)
@@ -151,7 +157,7 @@ func startWhyFleet(t *testing.T) (c *cluster, config, logs string) {
 	api.Set("servicemonitors", &monitor)
 
 	var targets string
-	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty", "late", "late"} {
+	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty", "late", "late", "early", "emptied"} {
 		targets += fmt.Sprintf(`{__address__ = "%s:24418", __metrics_path__ = "/%s", job = %[2]q, __param_n = "%d", instance = "%[3]d"}, `, c.host, job, i)
 	}
 	config = strings.NewReplacer("; ", "\n", "HOST", c.host, "API", api.Config().Host, "TARGETS", targets).Replace(whyConfig)
@@ -192,13 +198,16 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 		}
 	}
 
-	f("not found", "never found.*similar: shop", `orders{job="shopp"}`)
+	f("not found", "no current target.*similar: shop", `orders{job="shopp"}`)
 	f("not found", "monitor eu/checkout matches nothing", `orders{job="checkout"}`)
 	f("dropped", at("target rule")+"rule 1 .* drops the target", `orders{job="hidden"}`)
 	f("down", "503", `orders{job="down"}`)
 	f("not exposed", "similar: orders", `order{job="shop"}`)
 	f("not exposed", "not with these labels", `paths{job="wide",id="77"}`)
 	f("not exposed", "not on its page", `orders{job="empty"}`)
+	f("not exposed", "not on its page", `orders{job="emptied"}`)
+	f("unknown", "no target has its job and instance", `strays{instance="gone"}`)
+	f("lost", "the scrape drops it, .* in the future", `batches{job="early"}`)
 	f("lost", "series_limit", `paths{job="wide",id="29"}`)
 	f("sent", "other samples of the metric are lost", `paths{job="wide",id="0"}`)
 	f("dropped", at("drop rule")+"rule 2", `debug_calls{job="shop"}`)

@@ -156,7 +156,7 @@ func (f *Status) listUnscrapedJobs() []string {
 	}
 
 	maps.DeleteFunc(hasResult, func(_ string, has bool) bool { return has })
-	return describeNames("no target has been scraped yet in job %s", slices.Sorted(maps.Keys(hasResult)))
+	return describeNames("the current owners have not scraped job %s yet", slices.Sorted(maps.Keys(hasResult)))
 }
 
 // listUntriedEndpoints names the endpoints that have accepted nothing from any node.

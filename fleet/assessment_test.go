@@ -52,7 +52,7 @@ func TestFleetIsWellOnlyIfEverythingWasExamined(t *testing.T) {
 	f(StateUnknown, differs, func(_ *Status, _, b *Node) { b.Targets = nil; b.Config.Hash = "new" })
 	f(StateWell, "", func(_ *Status, _, b *Node) { b.Config.Hash = "new" })
 
-	f(StateUnknown, "no target has been scraped yet in job bank", func(_ *Status, _, b *Node) { b.Jobs = []Job{{Name: "bank", Unknown: 1}} })
+	f(StateUnknown, "the current owners have not scraped job bank yet", func(_ *Status, _, b *Node) { b.Jobs = []Job{{Name: "bank", Unknown: 1}} })
 	f(StateWell, "", func(_ *Status, a, _ *Node) { a.Queues[0].Sent = 0 })
 	f(StateUnknown, "w has delivered nothing to U yet", func(_ *Status, a, b *Node) { a.Queues[0].Sent, b.Queues[0].Sent = 0, 0 })
 }

@@ -233,8 +233,8 @@ func addToSums(sums []fleetFinding, f accounting.Finding, node string) []fleetFi
 // lossPause is the time without a loss after which it has ended. Samples also get a scrape interval.
 const lossPause = 15 * time.Second
 
-// hasLossEnded reports whether a finding is about a loss that has not recurred for a while.
-func hasLossEnded(loss accounting.Finding, f *Status) bool {
+// HasLossEnded reports whether a finding is about a loss that has not recurred for a while.
+func (f *Status) HasLossEnded(loss accounting.Finding) bool {
 	pause := lossPause
 	if loss.Unit == accounting.Samples {
 		pause += findScrapeInterval(f.Nodes)
@@ -254,7 +254,7 @@ func addFindings(list []Problem, f *Status) []Problem {
 			continue
 		}
 
-		s.hasEnded = hasLossEnded(s.Finding, f)
+		s.hasEnded = f.HasLossEnded(s.Finding)
 		if i := slices.IndexFunc(list[:ofNodes], s.isLossOf); i >= 0 {
 			list[i] = s.addLossTo(list[i])
 		} else {

@@ -125,6 +125,8 @@ type Trail struct {
 	Variant  string   `json:"variant,omitempty"` // tells apart trails that end at the same place, such as by their tenant
 	Awaited  string   `json:"awaited,omitempty"` // the URL of an endpoint to which other nodes must deliver first
 
+	AwaitedTenant string `json:"awaitedTenant,omitempty"` // whose data that is
+
 	// IsSibling says that the target is dropped from among others that may have the item. Its trail is shown
 	// beside theirs, although it has less evidence.
 	IsSibling bool `json:"isSibling,omitempty"`

@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/poll"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 const (
@@ -58,16 +59,24 @@ func listWhyParts(polled poll.Result[explain.Report], peers []fleet.Peer) (parts
 	return parts
 }
 
+// findFailure returns the error that holds back a tenant at an endpoint, or "".
+func findFailure(e status.Endpoint, tenant string) string {
+	if e.FailingTenants != nil {
+		for _, t := range e.FailingTenants.First {
+			if t.Name == tenant {
+				return t.Err
+			}
+		}
+	}
+	return e.Err
+}
+
 // addAwaitedError ends a trail with the error of another node. A node that waits sends nothing, and so has none.
 func addAwaitedError(t explain.Trail, nodes []fleet.Node) explain.Trail {
 	step := t.Steps[len(t.Steps)-1]
 	for i := range nodes {
 		for _, e := range nodes[i].Queues {
-			failure := e.Err
-			if failure == "" && e.FailingTenants != nil {
-				failure = "those of some tenants; the last response was " + e.LastFailure
-			}
-
+			failure := findFailure(e, t.AwaitedTenant)
 			if e.Component == step.Component && e.URL == t.Awaited && failure != "" {
 				step.Text = fmt.Sprintf("the requests of node %s fail: %s", nodes[i].Name, failure)
 				t.Steps = append(t.Steps, step)

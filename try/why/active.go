@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/telemetry/volume"
 	"github.com/divvy-collector/divvy/try/plan"
@@ -45,20 +46,24 @@ func (s *search) isActive(writer string, n int, series labels.Labels, tenant str
 // followActive follows the wanted series that the writers have, and that no examined page explains. If a page
 // has some, it stands for the other targets.
 func (s *search) followActive(isOnPages bool) {
-	identify := func(lset labels.Labels) string { return lset.Get(model.JobLabel) + "/" + lset.Get(model.InstanceLabel) }
-
-	// A target keeps its series while it is down, and for a while after it has moved.
-	isCovered := map[string]bool{}
+	// A target keeps its series while it is down or its page is empty, and for a while after it has moved.
+	isCovered, isEmpty := map[string]bool{}, map[string]bool{}
 	for _, t := range s.Targets {
-		isCovered[identify(t.Labels)] = isOnPages || t.Health == status.Down || !s.isOwned(t)
+		isCovered[identifyTarget(t.Labels)] = isOnPages || t.Health == status.Down || !s.isOwned(t)
+		isEmpty[identifyTarget(t.Labels)] = t.Health == status.Up && t.Samples == 0
 	}
 	for _, lset := range s.delivered {
-		isCovered[identify(lset)] = true
+		isCovered[identifyTarget(lset)] = true
+	}
+
+	isExplained := func(lset labels.Labels) bool {
+		isFromPage := !aggregation.IsScrapeReport(lset.Get(model.MetricNameLabel))
+		return isCovered[identifyTarget(lset)] || (isFromPage && isEmpty[identifyTarget(lset)])
 	}
 
 	for id, endpoints := range s.active {
 		for n, list := range endpoints {
-			endpoints[n] = slices.DeleteFunc(list, func(lset labels.Labels) bool { return isCovered[identify(lset)] })
+			endpoints[n] = slices.DeleteFunc(list, isExplained)
 		}
 		if !slices.ContainsFunc(endpoints, func(list []labels.Labels) bool { return len(list) > 0 }) {
 			continue
@@ -71,11 +76,28 @@ func (s *search) followActive(isOnPages bool) {
 	}
 }
 
+func identifyTarget(lset labels.Labels) string {
+	return lset.Get(model.JobLabel) + "/" + lset.Get(model.InstanceLabel)
+}
+
 // followEndpoints follows the series of each endpoint of a writer, and says why an endpoint has fewer.
 func (s *search) followEndpoints(c plan.Component, endpoints [][]labels.Labels) {
 	const text = "not known: the series is pushed, derived or renamed, or its target was not examined. Its timestamps are not checked"
+
+	isTarget := map[string]bool{}
+	for _, t := range s.Targets {
+		isTarget[identifyTarget(t.Labels)] = true
+	}
+
 	newActive := func(lset labels.Labels) item {
-		return newItem(lset, explain.SameItem).with(explain.Step{Stage: explain.Source}, text)
+		i, at := newItem(lset, explain.SameItem), explain.Step{Stage: explain.Source}
+
+		// A writer keeps the series of a removed target for a while.
+		mayBePushed := s.report.Unseen != ""
+		if !mayBePushed && lset.Has(model.InstanceLabel) && !isTarget[identifyTarget(lset)] {
+			return i.withGap(at, "no target has its job and instance: a rule has changed them, or the target has just been removed")
+		}
+		return i.with(at, text)
 	}
 
 	longest := slices.MaxFunc(endpoints, func(a, b []labels.Labels) int { return cmp.Compare(len(a), len(b)) })

@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
+	"github.com/divvy-collector/divvy/fleet"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/logs/push"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -101,7 +102,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	}
 
 	outcome, text := judgeQueue(endpoints[n], tenant)
-	lossOutcome, loss := judgeLosses(endpoints[n], s.Status.Findings, i.labels)
+	lossOutcome, loss := judgeLosses(endpoints[n], &fleet.Status{At: time.Now(), Nodes: []fleet.Node{s.Status}}, i.labels, tenant)
 	if outcome == explain.Sent || lossOutcome == explain.Rejected {
 		outcome = lossOutcome
 		text = loss
@@ -120,6 +121,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	mayAwaitPeer := endpoints[n].WaitsFor != "" || (hasOwnQueue && tenantErr == "")
 	if outcome == explain.Waiting && mayAwaitPeer {
 		i.Awaited = endpoints[n].URL
+		i.AwaitedTenant = tenant
 	}
 	if outcome == explain.Sent || outcome == explain.Unknown { // an earlier step may know more
 		outcome = cmp.Or(i.Outcome, outcome)
@@ -151,25 +153,36 @@ func describeTime(at, now time.Time) string {
 // maxDelay is the delay that the status tolerates.
 const maxDelay = 8 * time.Second
 
-// judgeLosses returns whether the recent losses of an endpoint concern an item. The outcome is Sent if all of
-// them are known to be about others.
-func judgeLosses(e status.Endpoint, findings []accounting.Finding, item labels.Labels) (outcome explain.Outcome, text string) {
+// judgeLosses returns whether the recent losses of an endpoint concern an item of a tenant. own has only this node.
+// The outcome is Sent if all of them have ended, or are known to be about others.
+func judgeLosses(e status.Endpoint, own *fleet.Status, item labels.Labels, tenant string) (outcome explain.Outcome, text string) {
 	outcome = explain.Sent
 	text = "sent without a known error"
-	for _, f := range findings {
-		if f.Kind != accounting.Discards || f.Component != e.Component || f.Endpoint != e.URL {
+	for _, f := range own.Nodes[0].Findings {
+		isOfEndpoint := f.Kind == accounting.Discards && f.Component == e.Component && f.Endpoint == e.URL
+		isOfOtherTenant := f.Tenant != "" && tenant != "" && f.Tenant != tenant
+		if !isOfEndpoint || isOfOtherTenant {
 			continue
 		}
 
 		reason := strings.TrimSuffix(f.Reason+": "+f.Response, ": ")
+		isNamed := names(f.Example+" "+f.Response, item)
+		hasEnded := own.HasLossEnded(f)
 		switch {
-		case names(f.Example+" "+f.Response, item):
+		case hasEnded && isNamed && f.Unit != accounting.Samples: // the log may have had no line since
+			outcome = explain.Unknown
+			text = fmt.Sprintf("it was last rejected at %s: %s", humanize.TimeInUTC(f.Latest), reason)
+		case hasEnded && isNamed && outcome == explain.Sent:
+			text = fmt.Sprintf("sent without a known error since %s; before, it was rejected: %s", humanize.TimeInUTC(f.Latest), reason)
+		case hasEnded:
+		case isNamed:
 			return explain.Rejected, "rejected: " + reason
 		case f.Example == "" && !strings.Contains(f.Response, "{"):
 			outcome = explain.Unknown
 			text = fmt.Sprintf("the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
-		case outcome == explain.Sent && f.Example == "": // the response names only the first of the rejected items
-			text = "sent without a known error, but it may be among the data that the receiver rejects: " + reason
+		case f.Example == "": // the response names only the first of the rejected items
+			outcome = explain.Unknown
+			text = "it may be among the data that the receiver rejects: " + reason
 		case outcome == explain.Sent:
 			text = "sent without a known error; the receiver rejects other data, which divvy fleet status names"
 		}

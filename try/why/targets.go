@@ -22,6 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/fleet/targets"
+	"github.com/divvy-collector/divvy/metrics/scrape/scrapecache"
 	"github.com/divvy-collector/divvy/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry/selector"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -211,6 +212,11 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 		series.labels = exposed.labels
 		series.time = exposed.time
 		series.isGuess = s.lacksLabels(exposed.labels)
+
+		if ahead := time.Until(exposed.time); ahead > scrapecache.MaxAhead {
+			s.end(explain.Lost, series.with(at, "the scrape drops it, because its timestamp is %s in the future", ahead.Round(time.Second)))
+			continue
+		}
 
 		series, isKept := s.applyRules(series, p.rules, func(n int) (explain.Step, string) {
 			return explain.Step{Stage: explain.Processing, Component: t.Component}, fmt.Sprintf("metricRelabelings %d of %s", n+1, t.Job)

@@ -148,7 +148,7 @@ func TestTryRulesAgreesWithComponents(t *testing.T) {
 		f("discovery.relabel", "targets", sandbox.Input{Text: input.String()})
 		f("loki.relabel", "forward_to", sandbox.Input{Labels: input, Text: "1"})
 		f("pyroscope.relabel", "forward_to", sandbox.Input{Text: input.String()})
-		f("prometheus.relabel", "forward_to", sandbox.Input{Text: "up 1", Labels: input.DropMetricName()})
+		f("prometheus.relabel", "forward_to", sandbox.Input{Text: "up 1", Labels: labels.NewBuilder(input).Del("__name__").Labels()})
 	}
 
 	if isTrivial := kept < int(seeds)/2 || kept == int(seeds); isTrivial {

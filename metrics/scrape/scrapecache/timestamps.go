@@ -1,9 +1,13 @@
 package scrapecache
 
-import "github.com/divvy-collector/divvy/telemetry"
+import (
+	"time"
 
-// maxAheadMillis is how far in the future a timestamp may be.
-const maxAheadMillis = 10 * 60 * 1000
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// MaxAhead is how far in the future a timestamp may be. A scrape drops later samples.
+const MaxAhead = 10 * time.Minute
 
 // A timestampChecker detects samples that are out of order or too far in the future.
 type timestampChecker struct {
@@ -16,7 +20,7 @@ func newTimestampChecker() timestampChecker {
 }
 
 // setClock sets the current time, in Unix ms.
-func (c *timestampChecker) setClock(wall int64) { c.maxT = wall + maxAheadMillis }
+func (c *timestampChecker) setClock(wall int64) { c.maxT = wall + MaxAhead.Milliseconds() }
 
 func (c *timestampChecker) isTooFarAhead(t int64) bool { return t > c.maxT }
 
