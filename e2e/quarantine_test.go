@@ -99,6 +99,9 @@ func checkQuarantine(t *testing.T, component string) {
 		t.Errorf("%d further nodes have read the response; %v", len(readers), stats)
 	}
 	c.node("b").checkFleetOutput(0, "targets --health down", "set aside")
+	if component == "prometheus.scrape" {
+		c.node("b").checkFleetOutput(1, "why "+addr, "^down", "set aside")
+	}
 
 	isDeadly.Store(false)
 	harmless.Store(0)

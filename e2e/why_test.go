@@ -220,7 +220,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("waiting", "503 Service Unavailable: Maintenance\n", `loans{job="offline"}`)
 	f("sent", `tenant "bank"`, `loans{job="shop"}`)
 	f("sent", `(?s)orders{cluster="eu", instance="\d", job="shop"} to .*Examined 3 of 3`, `orders{job="shop",cluster="eu"}`)
-	f("sent", "pushed, derived or renamed", `new_name{job="shop"}`)
+	f("sent", "derived or renamed", `new_name{job="shop"}`)
 	f("waiting and dropped and sent", `(?s)Maintenance.*write_relabel_config 1.*/samples, tenant "bank"`, "derived")
 	f("not exposed", "the exporter has errors: .*503", `apache_accesses_total{job="integrations/apache"}`)
 	f("misdated", `3h0m\ds in the past`, `batches{job="late",instance="7"}`)

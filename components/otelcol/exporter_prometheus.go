@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"sync"
 	"time"
@@ -171,6 +172,11 @@ func (p *prometheusExporter) warnAboutCollisions(d pmetric.Metrics) {
 	if metric := p.collisions.Observe(d, p.loadSettings(), time.Now()); metric != "" {
 		p.collisionWarning.Do(func() { p.env.Log.Warn(collisionWarning, "metric", metric) })
 	}
+}
+
+// ListPushed serves divvy fleet why: see receive.Receiver.ListPushed.
+func (p *prometheusExporter) ListPushed() iter.Seq2[telemetry.Labels, time.Time] {
+	return p.receiver.ListPushed()
 }
 
 // Health shows the warning about collisions. The state stays healthy, because other series are correct.

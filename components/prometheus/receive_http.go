@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"time"
 
@@ -139,6 +140,11 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 
 	r.warnOfIgnoredArguments(a)
 	return r.receiver.Update(r.receiverConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
+}
+
+// ListPushed serves divvy fleet why: see receive.Receiver.ListPushed.
+func (r *receiveHTTP) ListPushed() iter.Seq2[telemetry.Labels, time.Time] {
+	return r.receiver.ListPushed()
 }
 
 // Run serves; the receiver outlives the last request.

@@ -1,6 +1,6 @@
 package why
 
-// This file follows the series that writers have, which is the only evidence of pushed ones.
+// This file follows the series that writers have, which is the only evidence of renamed and derived ones.
 
 import (
 	"cmp"
@@ -43,9 +43,9 @@ func (s *search) isActive(writer string, n int, series labels.Labels, tenant str
 	return n < len(s.active[writer]) && slices.ContainsFunc(s.active[writer][n], isSame)
 }
 
-// followActive follows the wanted series that the writers have, and that no examined page explains. If a page
-// has some, it stands for the other targets.
-func (s *search) followActive(isOnPages bool) {
+// followActive follows the wanted series that the writers have, and that no examined source explains, and
+// reports whether there are any. If a page has some, it stands for the other targets.
+func (s *search) followActive(isOnPages bool) (isFound bool) {
 	// A target keeps its series while it is down or its page is empty, and for a while after it has moved.
 	isCovered, isEmpty := map[string]bool{}, map[string]bool{}
 	for _, t := range s.Targets {
@@ -69,11 +69,10 @@ func (s *search) followActive(isOnPages bool) {
 			continue
 		}
 
-		if !isOnPages {
-			s.report.Trails = slices.DeleteFunc(s.report.Trails, func(t explain.Trail) bool { return t.Outcome == explain.NotExposed })
-		}
+		isFound = true
 		s.followEndpoints(s.components[id], endpoints)
 	}
+	return isFound
 }
 
 func identifyTarget(lset labels.Labels) string {
@@ -82,7 +81,7 @@ func identifyTarget(lset labels.Labels) string {
 
 // followEndpoints follows the series of each endpoint of a writer, and says why an endpoint has fewer.
 func (s *search) followEndpoints(c plan.Component, endpoints [][]labels.Labels) {
-	const text = "not known: the series is pushed, derived or renamed, or its target was not examined. Its timestamps are not checked"
+	const text = "not known: the series is derived or renamed, or its source was not examined. Its timestamps are not checked"
 
 	isTarget := map[string]bool{}
 	for _, t := range s.Targets {

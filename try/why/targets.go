@@ -41,10 +41,10 @@ type page struct {
 	err    error
 }
 
-// A sample is a series on a page.
+// A sample is a series on a page, or a pushed one.
 type sample struct {
 	labels labels.Labels
-	time   time.Time // zero: that of the scrape
+	time   time.Time // on a page its own timestamp, or zero; otherwise that of its last request
 }
 
 // selectByAddress returns a selector for the health of the targets whose address is the query, or nil.
@@ -71,7 +71,7 @@ func (s *search) selectByAddress() selector.Selector {
 	return selector.Selector{labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, "up"), instance}
 }
 
-// followTargets follows the wanted series from the targets that this node owns.
+// followTargets follows the wanted series from the targets that this node owns, and from its senders.
 func (s *search) followTargets(ctx context.Context) {
 	s.delivered = nil // streams explain no series
 	s.loadActive()
@@ -95,7 +95,15 @@ func (s *search) followTargets(ctx context.Context) {
 	for i, t := range examined {
 		s.followPage(ctx, t, pages[i])
 	}
-	s.followActive(slices.ContainsFunc(pages, func(p page) bool { return len(p.series) > 0 }))
+
+	isOnPages := slices.ContainsFunc(pages, func(p page) bool { return len(p.series) > 0 })
+	isPushed := s.followPushed(ctx)
+	isActive := s.followActive(isOnPages)
+
+	// Targets need not have a series that comes from elsewhere.
+	if !isOnPages && (isPushed || isActive) {
+		s.report.Trails = slices.DeleteFunc(s.report.Trails, func(t explain.Trail) bool { return t.Outcome == explain.NotExposed })
+	}
 }
 
 func (s *search) isOwned(t status.Target) bool {
@@ -153,20 +161,32 @@ func (s *search) readPage(ctx context.Context, t status.Target) page {
 	}
 
 	p := page{rules: rules, names: map[string]bool{}}
+	p.series = s.selectSeries(func(yield func(labels.Labels, time.Time) bool) {
+		for lset, at := range all {
+			p.names[lset.Get(model.MetricNameLabel)] = true
+			if !yield(lset, at) {
+				return
+			}
+		}
+	})
+	return p
+}
+
+// selectSeries returns the series that match the query, or else those that may still get its labels.
+func (s *search) selectSeries(all iter.Seq2[labels.Labels, time.Time]) (matching []sample) {
 	var incomplete []sample
 	for lset, at := range all {
-		p.names[lset.Get(model.MetricNameLabel)] = true
-		if s.wanted.Matches(lset) && len(p.series) < maxFollowed {
-			p.series = append(p.series, sample{lset, at})
+		if s.wanted.Matches(lset) && len(matching) < maxFollowed {
+			matching = append(matching, sample{lset, at})
 		} else if s.mayMatch(lset) && len(incomplete) < maxFollowed {
 			incomplete = append(incomplete, sample{lset, at})
 		}
 	}
 
-	if len(p.series) == 0 {
-		p.series = incomplete
+	if len(matching) == 0 {
+		return incomplete
 	}
-	return p
+	return matching
 }
 
 // followPage follows the wanted series of one target, or says why it has none.
