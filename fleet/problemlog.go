@@ -44,9 +44,6 @@ func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 		if p.Tenant != "" {
 			e.Problem += " " + p.Tenant
 		}
-		if p.Tenant != "" {
-			e.Problem += " " + p.Tenant
-		}
 		open[e.Problem] = cmp.Or(l.open[e.Problem], e)
 	}
 

@@ -262,14 +262,14 @@ func (j *jobState) describeChange(c jobCount) string {
 
 	at := humanize.TimeInUTC(j.Since)
 	if j.Change == vanished {
-		return fmt.Sprintf("job %s vanished at %s: it had %s", j.Name, at, humanize.CountOf(j.Inputs, input))
+		return fmt.Sprintf("job %s has vanished, as first seen at %s: it had %s", j.Name, at, humanize.CountOf(j.Inputs, input))
 	}
 
 	verb := "multiplied"
 	if j.Change == quiet {
-		verb = "went quiet"
+		verb = "gone quiet"
 	}
-	return fmt.Sprintf("job %s %s at %s: from %s to %s %s", j.Name, verb, at, humanize.Short(j.Usual), humanize.Short(c.Volume), unit)
+	return fmt.Sprintf("job %s has %s, as first seen at %s: from %s to %s %s", j.Name, verb, at, humanize.Short(j.Usual), humanize.Short(c.Volume), unit)
 }
 
 // causeVerbs has the kinds of events that may change a job.

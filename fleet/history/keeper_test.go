@@ -151,7 +151,7 @@ func TestVolumeOfJobsSurvivesRollingRestartWithoutDisks(t *testing.T) {
 			if len(notes) != 1 || notes[0].Severity != fleet.SeverityNote || notes[0].Job != "shop" || notes[0].Reason != "quiet" {
 				t.Errorf("%s has the notes %+v", n.Name, notes)
 			}
-			n.checkEvents(t, beginning, "job shop went quiet")
+			n.checkEvents(t, beginning, "job shop has gone quiet")
 		}
 	})
 }
@@ -175,7 +175,7 @@ func TestRestoredHistoryShowsTheDowntime(t *testing.T) {
 		n.start(t)
 		n.silenceLog()
 		time.Sleep(time.Minute)
-		n.checkEvents(t, beginning, "reload of a", "no node has a record of the 8 h", "job shop went quiet")
+		n.checkEvents(t, beginning, "reload of a", "no node has a record of the 8 h", "job shop has gone quiet")
 	})
 }
 
@@ -196,7 +196,7 @@ func TestHistoryThatArrivesLateReachesAllNodes(t *testing.T) {
 		}
 
 		time.Sleep(time.Minute)
-		c.Nodes["b"].checkEvents(t, beginning, "reload of c", "down", "down", "no node has a record of the 1 h", "job cart vanished")
+		c.Nodes["b"].checkEvents(t, beginning, "reload of c", "down", "down", "no node has a record of the 1 h", "job cart has vanished")
 	})
 }
 
