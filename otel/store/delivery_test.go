@@ -183,15 +183,16 @@ func TestFailingRequestsAreQuarantinedAndDroppedAfterADay(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates a day")
 	}
+	requests := testenv.Pick(3, 30)
 	runWithReceiver(t, internalError, hasBadName, func(g *storeFixture) {
-		for _, name := range numberNames("", 30) {
+		for _, name := range numberNames("", requests) {
 			g.sendAll([]string{"bad", name})
 		}
-		g.checkDelivered(2*time.Minute, numberNames("span ", 30), numberNames("metric ", 30))
+		g.checkDelivered(2*time.Minute, numberNames("span ", requests), numberNames("metric ", requests))
 		time.Sleep(writer.QuarantineRetention + time.Hour)
 		g.sendSpanAndMetric("good")
 		time.Sleep(time.Second)
-		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != 60 {
+		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != int64(2*requests) {
 			g.t.Errorf("after a day: %v, %+v", err, g.Status())
 		}
 	})
