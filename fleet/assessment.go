@@ -45,6 +45,7 @@ func (f *Status) Assess() Assessment {
 		f.listUnexaminedHosts(),
 		f.listUncomparedTargets(),
 		f.listUnscrapedJobs(),
+		f.listAppsInGrace(),
 		f.listUntriedEndpoints(),
 	)}
 

@@ -20,6 +20,8 @@ type DownGroup struct {
 	Since time.Time `json:"since,omitzero"`
 
 	Hosts NodeSet `json:"hosts,omitzero"` // of the first MaxDownHosts targets, if they are pods
+
+	IsInGrace bool `json:"inGrace,omitempty"` // all are pods that may just be starting or stopping
 }
 
 // MaxDownHosts bounds a report. With more targets, the hosts are unlikely to be the cause.
@@ -43,6 +45,7 @@ func listDownGroups(n *Node) (groups []DownGroup) {
 func listTargetProblems(nodes []Node) (list []Problem) {
 	byKey := map[[3]string]Problem{}
 	hosts := map[[3]string][]string{}
+	isLasting := map[[3]string]bool{}
 	for i := range nodes {
 		for _, g := range listDownGroups(&nodes[i]) {
 			if isSetAside(g, nodes) {
@@ -58,6 +61,9 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 			p.Nodes = NewNodeSet(append(p.Nodes.Names(), nodes[i].Name)...)
 			byKey[key] = p
 			hosts[key] = append(hosts[key], g.Hosts.Names()...)
+
+			// A missing agent is usual while pods start; HostWithoutPod follows if it lasts.
+			isLasting[key] = isLasting[key] || (!g.IsInGrace && g.Err != condition.NoAgent)
 		}
 	}
 
@@ -69,7 +75,7 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 	}
 
 	for key, p := range byKey {
-		if p.Cause == condition.NoAgent { // usual while pods start; HostWithoutPod follows if it lasts
+		if !isLasting[key] {
 			p.Severity = SeverityNote
 		}
 		if len(hosts[key]) > 0 && p.Count <= MaxDownHosts {
@@ -82,6 +88,19 @@ func listTargetProblems(nodes []Node) (list []Problem) {
 	}
 	slices.SortFunc(list, compareSubjects)
 	return list
+}
+
+// listAppsInGrace names the applications with a target that is down, but no problem yet.
+func (f *Status) listAppsInGrace() []string {
+	var names []string
+	for i := range f.Nodes {
+		for _, g := range f.Nodes[i].Down {
+			if g.IsInGrace {
+				names = append(names, cmp.Or(g.App, "job "+g.Job))
+			}
+		}
+	}
+	return describeNames("pods of %s do not respond, and may be starting or stopping", NewNodeSet(names...).Names())
 }
 
 // isSetAside reports whether the targets of g are down because they are set aside, which is a problem of its

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"time"
 
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/fleet"
@@ -16,8 +18,20 @@ const (
 	maxDownError  = 300
 )
 
-// groupFailing returns the groups of the owned targets that are down.
-func (l *Local) groupFailing() []fleet.DownGroup {
+// podGrace is how long the scrapes of a pod may fail while it starts or stops. Its readiness is no guide: a pod
+// stays ready for a while after it has closed its port, and a failed scrape outlasts the start.
+const podGrace = time.Minute
+
+// notServing matches the causes for which the scrape of a pod fails while it starts or stops.
+var notServing = regexp.MustCompile(`connection refused|connection reset|no route to host|EOF$|HTTP status 503`)
+
+// mayBeStartOrStop reports whether the start or the end of a pod can explain an outage. host is empty for other targets.
+func (out outage) mayBeStartOrStop(host string) bool {
+	return host != "" && out.At.Sub(out.Since) < podGrace && notServing.MatchString(out.Cause)
+}
+
+// addFailing adds the groups of the owned targets that are down. A rollout waits for those that are no problem yet.
+func (l *Local) addFailing(n *fleet.Node) {
 	down := l.outages.listFailing()
 	apps := map[rowKey]string{}
 	for _, out := range down {
@@ -27,7 +41,14 @@ func (l *Local) groupFailing() []fleet.DownGroup {
 	hosts := maps.Clone(apps)
 	l.nameTargets(apps, nameApp)
 	l.nameTargets(hosts, findPodHost)
-	return groupOutages(down, apps, hosts)
+	n.Down = groupOutages(down, apps, hosts)
+
+	for _, out := range down {
+		host := hosts[rowKey{component: out.Component, key: out.Key}]
+		if out.mayBeStartOrStop(host) && !slices.Contains(n.Awaited, out.Component) {
+			n.Awaited = append(n.Awaited, out.Component)
+		}
+	}
 }
 
 func (o *outageTracker) listFailing() []outage {
@@ -59,6 +80,7 @@ func groupOutages(list []outage, apps, hosts map[rowKey]string) []fleet.DownGrou
 			known = fleet.NewNodeSet(append(known.Names(), hosts[target])...)
 		}
 
+		areOthersInGrace := byKey[key].Count == 0 || byKey[key].IsInGrace
 		byKey[key] = fleet.DownGroup{
 			Hosts: known,
 			Job:   out.Job,
@@ -66,6 +88,8 @@ func groupOutages(list []outage, apps, hosts map[rowKey]string) []fleet.DownGrou
 			Err:   fmt.Sprintf("%.*s", maxDownError, fleet.FormatCause(out.Cause)),
 			Count: byKey[key].Count + 1,
 			Since: fleet.ChooseEarlier(byKey[key].Since, cmp.Or(out.CauseSince, out.Since)),
+
+			IsInGrace: areOthersInGrace && out.mayBeStartOrStop(hosts[target]),
 		}
 	}
 

@@ -4,10 +4,16 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/cell"
+	"github.com/divvy-collector/divvy/cluster/owner"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestManyErrorsDoNotHideAJob(t *testing.T) {
@@ -32,6 +38,63 @@ func TestDownPodsNameTheirHosts(t *testing.T) {
 	if got := judgeNode(fleet.Node{Name: "a", Down: groups}); len(got) != 1 || !strings.HasSuffix(got[0].Cause, "; on host n3, n7") {
 		t.Errorf("got %+v", got)
 	}
+}
+
+func TestPodThatStartsOrStopsIsNoProblemYet(t *testing.T) {
+	// f judges a target on host whose scrapes have failed for some time.
+	f := func(host, cause string, failed time.Duration, want fleet.State, wantAwaited string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			origin := labels.FromStrings("__meta_kubernetes_pod_node_name", host)
+			local := NewLocal(Config{
+				Self: "a",
+				View: cell.New(owner.View{}),
+				List: func() []status.Target {
+					return []status.Target{{Component: "pods", Job: "j", Key: 1, Health: status.Down, Cause: cause, At: time.Now()}}
+				},
+				Origins: func(string, func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+					return map[owner.Key]telemetry.Labels{1: origin}
+				},
+			})
+
+			local.AddTo(&fleet.Node{})
+			time.Sleep(failed)
+			n := fleet.Node{Name: "a", Config: fleet.Configuration{Hash: "1"}}
+			local.AddTo(&n)
+
+			s := fleet.Status{Nodes: []fleet.Node{n}}
+			s.Judge()
+			listed := len(s.Problems) + len(s.NoteDetails)
+			if s.State != want || listed != 1 || strings.Join(n.Awaited, " ") != wantAwaited {
+				t.Errorf("%q for %s: got %+v, %q, %q, and awaited %q", cause, failed, s.Assessment, s.Verdict, s.Notes, n.Awaited)
+			}
+		})
+	}
+
+	f("n1", "connection refused", 0, fleet.StateUnknown, "pods")
+	f("n1", "connection refused", 59*time.Second, fleet.StateUnknown, "pods")
+	f("n1", "server returned HTTP status 503 Service Unavailable", 0, fleet.StateUnknown, "pods")
+	f("n1", "connection refused", time.Minute, fleet.StateFaulty, "")
+	f("n1", "server returned HTTP status 404 Not Found", 0, fleet.StateFaulty, "")
+	f("", "connection refused", 0, fleet.StateFaulty, "")
+}
+
+func TestStartingPodDoesNotHideOneThatStaysDown(t *testing.T) {
+	now := time.Now()
+	lasting := outage{Key: 1, Job: "j", Cause: "connection refused", Since: now.Add(-time.Hour), At: now}
+	starting := outage{Key: 2, Job: "j", Cause: "connection refused", Since: now, At: now}
+	hosts := map[rowKey]string{{key: 1}: "n1", {key: 2}: "n1"}
+
+	f := func(groups ...fleet.DownGroup) {
+		t.Helper()
+		if got := judgeNode(fleet.Node{Name: "a", Down: groups}); len(got) != 1 || got[0].Count != 2 {
+			t.Errorf("got %+v", got)
+		}
+	}
+
+	f(groupOutages([]outage{lasting, starting}, nil, hosts)...)
+	f(groupOutages([]outage{starting, lasting}, nil, hosts)...)
+	f(groupOutages([]outage{lasting}, nil, hosts)[0], groupOutages([]outage{starting}, nil, hosts)[0])
 }
 
 // judgeNode returns the problems of a fleet that has only n.

@@ -40,8 +40,8 @@ func (l *Local) AddTo(n *fleet.Node) {
 	n.Targets = l.markPartial(inv.digests())
 	n.Conditions = slices.Concat(n.Conditions, listLoopbackNotes(inv, l.cfg.ListPeers()))
 	inv.copyLoadTo(&n.Load)
-	n.Down = l.groupFailing()
 	n.Awaited = slices.Concat(n.Awaited, l.listUnscraped(n))
+	l.addFailing(n)
 }
 
 // HasOutages reports whether this node has failing targets to share with its peers.
