@@ -183,16 +183,15 @@ func TestFailingRequestsAreQuarantinedAndDroppedAfterADay(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates a day")
 	}
-	requests := testenv.Pick(3, 30)
 	runWithReceiver(t, internalError, hasBadName, func(g *storeFixture) {
-		for _, name := range numberNames("", requests) {
+		for _, name := range numberNames("", 30) {
 			g.sendAll([]string{"bad", name})
 		}
-		g.checkDelivered(2*time.Minute, numberNames("span ", requests), numberNames("metric ", requests))
+		g.checkDelivered(2*time.Minute, numberNames("span ", 30), numberNames("metric ", 30))
 		time.Sleep(writer.QuarantineRetention + time.Hour)
 		g.sendSpanAndMetric("good")
 		time.Sleep(time.Second)
-		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != int64(2*requests) {
+		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != 60 {
 			g.t.Errorf("after a day: %v, %+v", err, g.Status())
 		}
 	})
