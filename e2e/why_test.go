@@ -71,6 +71,8 @@ prometheus.relabel "trim" {
 	rule { // rename rule
 		source_labels = ["__name__"]; regex = "old_name"; target_label = "__name__"; replacement = "new_name" }
 	rule { source_labels = ["__name__"]; regex = "loans"; target_label = "__tenant_id__"; replacement = "bank" }
+	rule { source_labels = ["__name__"]; regex = "twins"; target_label = "instance"; replacement = "" }
+	rule { source_labels = ["__name__"]; regex = "codes"; target_label = "code"; replacement = "" }
 	rule { source_labels = ["__name__"]; regex = "strays"; target_label = "instance"; replacement = "gone" }
 }
 prometheus.aggregate "sum" {
@@ -140,7 +142,10 @@ func serveWhy(t *testing.T, w http.ResponseWriter, r *http.Request, emptiedScrap
 			fmt.Fprintf(w, "paths{id=\"%d\"} 1\n", id)
 		}
 	case r.Method == http.MethodGet:
-		fmt.Fprint(w, "orders{email=\"private\"} 1\ndebug_calls{email=\"private\"} 1\nold_name 1\nclicks_total 1\ncache_hits 1\nsettled 1\nunsettled 1\nloans 1\n")
+		fmt.Fprint(w, "orders{email=\"private\"} 1\ndebug_calls{email=\"private\"} 1\nold_name 1\nclicks_total 1\ncache_hits 1\nsettled 1\nunsettled 1\nloans 1\ntwins 1\n")
+	}
+	if r.URL.Path == "/coded" {
+		fmt.Fprint(w, "codes{code=\"200\"} 1\ncodes{code=\"500\"} 1\n")
 	}
 }
 
@@ -157,7 +162,7 @@ func startWhyFleet(t *testing.T) (c *cluster, config, logs string) {
 	api.Set("servicemonitors", &monitor)
 
 	var targets string
-	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty", "late", "late", "early", "emptied"} {
+	for i, job := range []string{"shop", "shop", "shop", "down", "wide", "hidden", "empty", "late", "late", "early", "emptied", "coded"} {
 		targets += fmt.Sprintf(`{__address__ = "%s:24418", __metrics_path__ = "/%s", job = %[2]q, __param_n = "%d", instance = "%[3]d"}, `, c.host, job, i)
 	}
 	config = strings.NewReplacer("; ", "\n", "HOST", c.host, "API", api.Config().Host, "TARGETS", targets).Replace(whyConfig)
@@ -208,6 +213,8 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("not exposed", "not on its page", `orders{job="emptied"}`)
 	f("unknown", "no target has its job and instance", `strays{instance="gone"}`)
 	f("lost", "the scrape drops it, .* in the future", `batches{job="early"}`)
+	f("collides and sent", `both write twins{cluster="eu", job="shop"}`, `twins{job="shop"}`)
+	f("lost", "samples are lost", `codes{job="coded",code="500"}`)
 	f("lost", "series_limit", `paths{job="wide",id="29"}`)
 	f("sent", "other samples of the metric are lost", `paths{job="wide",id="0"}`)
 	f("dropped", at("drop rule")+"rule 2", `debug_calls{job="shop"}`)
@@ -237,7 +244,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("dropped", at("line rule")+"rule 1", logs+"/app.log", "--line=level=debug given")
 	f("dropped", at("line rule")+"rule 1", `{job="app",level="debug"}`, "--line=level=debug given")
 	f("waiting", "Maintenance", logs+"/audit.txt", "--line=given")
-	f("unknown", "no line is given", "app.log")
+	f("unknown", "(?s)no line is given.*a tenant that are not known", "app.log")
 	f("unknown", "no line is given", `{filename="`+logs+`/app.log"}`)
 	f("sent", `level="info"} to .*tenant "shop"`, logs+"/app.log", "--line=level=info given")
 	f("unknown", `\(multiline\) joins the line to an earlier one`, logs+"/java.txt", "--line=\tat given")

@@ -56,7 +56,7 @@ func Merge(parts []Part) (all Report) {
 
 	rank := map[Outcome]int{NotExposed: -1, Sent: 1}
 	slices.SortStableFunc(all.Trails, func(a, b Trail) int { return cmp.Or(rank[a.Outcome]-rank[b.Outcome], cmp.Compare(a.Job, b.Job)) })
-	all.Trails = append(gaps, all.Trails...)
+	all.Trails = slices.Concat(gaps, listCollisions(parts), all.Trails)
 
 	if unseen != "" {
 		all.Notes = append(all.Notes, unseen)

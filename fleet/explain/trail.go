@@ -80,6 +80,7 @@ const (
 	Renamed    Outcome = "renamed"
 	Aggregated Outcome = "aggregated"
 	Misdated   Outcome = "misdated"
+	Collides   Outcome = "collides"
 	Waiting    Outcome = "waiting"
 	Rejected   Outcome = "rejected"
 	Sent       Outcome = "sent"
@@ -149,6 +150,8 @@ type Report struct {
 
 	// Elsewhere is the number of matching targets that a node has discovered and leaves to others.
 	Elsewhere int `json:"elsewhere,omitempty"`
+
+	Writes []Write `json:"writes,omitempty"` // only of a node: the first ones of each target
 }
 
 // Add adds t, or counts it with a trail that ends alike.

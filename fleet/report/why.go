@@ -32,7 +32,22 @@ func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, er
 	req := poll.Request{Want: poll.WantWhy, Why: q, Timeout: whyTimeout}
 	polled := poll.All(ctx, r.poller, req, func() explain.Report { return r.followHere(ctx, q) })
 
-	all := explain.Merge(listWhyParts(polled, r.cfg.ListPeers()))
+	var dead []string
+	for _, peer := range r.cfg.ListPeers() {
+		if peer.Down {
+			dead = append(dead, peer.Name)
+		}
+	}
+
+	// A dead node stays a peer only briefly. The status knows older deaths, but would wait for a silent node.
+	if len(polled.Silent) == 0 {
+		f := r.Fleet(ctx)
+		for _, death := range f.ListDeaths() {
+			dead = append(dead, death.Node)
+		}
+	}
+
+	all := explain.Merge(listWhyParts(polled, dead))
 	for i, t := range all.Trails {
 		if t.Awaited != "" {
 			all.Trails[i] = addAwaitedError(t, r.Fleet(ctx).Nodes)
@@ -42,7 +57,7 @@ func (r *Reporter) Why(ctx context.Context, q explain.Query) (explain.Report, er
 }
 
 // listWhyParts returns a part for each node, except those that have left as planned.
-func listWhyParts(polled poll.Result[explain.Report], peers []fleet.Peer) (parts []explain.Part) {
+func listWhyParts(polled poll.Result[explain.Report], dead []string) (parts []explain.Part) {
 	for _, response := range polled.Responses {
 		parts = append(parts, explain.Part{Node: response.Node, Report: response.Value})
 	}
@@ -50,10 +65,9 @@ func listWhyParts(polled poll.Result[explain.Report], peers []fleet.Peer) (parts
 		parts = append(parts, explain.Part{Node: s.Name, Failure: s.Reason})
 	}
 
-	for _, peer := range peers {
-		isListed := slices.ContainsFunc(parts, func(p explain.Part) bool { return p.Node == peer.Name })
-		if peer.Down && !isListed {
-			parts = append(parts, explain.Part{Node: peer.Name, HasDied: true})
+	for _, name := range dead {
+		if !slices.ContainsFunc(parts, func(p explain.Part) bool { return p.Node == name }) {
+			parts = append(parts, explain.Part{Node: name, HasDied: true})
 		}
 	}
 	return parts

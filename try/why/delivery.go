@@ -3,15 +3,12 @@ package why
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/prometheus/common/model"
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
@@ -19,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/push"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/duplicates"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/try/plan"
@@ -64,6 +62,11 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		return
 	}
 
+	if i.isUncertain {
+		s.deliverUncertain(i.with(at, "to %s, with labels and a tenant that are not known", endpoints[n].URL), at, endpoints[n])
+		return
+	}
+
 	ownTenant := i.labels.Get(telemetry.TenantLabel)
 	tenant := cmp.Or(ownTenant, c.Tenants[n])
 	i.labels = labels.NewBuilder(i.labels).Del(telemetry.TenantLabel).Labels()
@@ -77,21 +80,26 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	i = i.with(at, "%s to %s", formatLabels(i.labels), destination)
 
 	hasCollided := i.mayCollide && names(i.loss, i.labels)
+	isMissing := i.loss != "" && s.wanted.Matches(i.labels) && !s.isActive(c.ID, n, i.labels, ownTenant)
 	switch {
-	case i.Outcome != explain.Unknown, i.isUncertain:
+	case i.Outcome != explain.Unknown:
 	case i.isGuess && !s.wanted.Matches(i.labels):
 		i.Evidence = explain.AnySource
 		s.end(explain.NotExposed, i.with(at, "it never gets the labels of the query"))
 		return
-	case !s.wanted.Matches(i.labels):
-		i.Outcome = explain.Renamed
-		i = i.with(at, "the query does not match these labels")
-	case i.loss != "" && (hasCollided || !s.isActive(c.ID, n, i.labels, ownTenant)):
+	case hasCollided, isMissing:
 		i.Steps = i.Steps[:2] // up to its source
 		s.end(explain.Lost, i.with(i.Steps[1], "samples are lost: %s", i.loss))
 		return
+	case !s.wanted.Matches(i.labels):
+		i.Outcome = explain.Renamed
+		i = i.with(at, "the query does not match these labels")
 	case names(i.loss, i.labels): // series_limit, for example, keeps the older series of a metric
 		i = i.with(at, "the writer has this series, but other samples of the metric are lost: %s", i.loss)
+	}
+
+	if i.target != nil && i.Outcome != explain.Aggregated {
+		s.recordWrite(i, c.ID, n, endpoints[n].URL)
 	}
 
 	if text := describeTime(i.time, time.Now()); text != "" {
@@ -102,7 +110,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	}
 
 	outcome, text := judgeQueue(endpoints[n], tenant)
-	lossOutcome, loss := judgeLosses(endpoints[n], &fleet.Status{At: time.Now(), Nodes: []fleet.Node{s.Status}}, i.labels, tenant)
+	lossOutcome, loss := judgeLosses(endpoints[n], s.describeSelf(), i.labels, tenant)
 	if outcome == explain.Sent || lossOutcome == explain.Rejected {
 		outcome = lossOutcome
 		text = loss
@@ -129,6 +137,53 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	s.end(outcome, i.with(at, "%s", text))
 }
 
+// deliverUncertain ends the trail of an item whose labels and tenant are not known. Only a fault of the whole
+// endpoint, or a rejection that names it, is certain to concern it.
+func (s *search) deliverUncertain(i item, at explain.Step, e status.Endpoint) {
+	outcome, text := judgeQueue(e, "")
+	lossOutcome, loss := judgeLosses(e, s.describeSelf(), i.labels, "")
+	switch {
+	case lossOutcome == explain.Rejected:
+		outcome = lossOutcome
+		text = loss
+	case e.FailingTenants != nil:
+		outcome = explain.Unknown
+		text = "it may be affected: " + fleet.DescribeFailingTenants(e.FailingTenants)
+	case len(e.WaitingTenants) > 0 && e.Err == "":
+		outcome = explain.Unknown
+		text = "it may be affected: the data of some tenants waits; see divvy fleet status"
+	case outcome == explain.Sent && lossOutcome == explain.Unknown:
+		outcome = lossOutcome
+		text = loss
+	case outcome == explain.Sent:
+		outcome = explain.Unknown
+		text = "no error of the endpoint is known to concern it"
+	case outcome == explain.Waiting && e.WaitsFor != "":
+		i.Awaited = e.URL
+	}
+
+	if outcome == explain.Unknown { // an earlier step may know more
+		outcome = i.Outcome
+	}
+	s.end(outcome, i.with(at, "%s", text))
+}
+
+// recordWrite records that the target of an item sends it to the nth endpoint of a writer.
+func (s *search) recordWrite(i item, writer string, n int, url string) {
+	host := ""
+	if duplicates.IsLoopback(url) { // it is another server on each host
+		host = fleet.FindHost(s.Status.Addr)
+	}
+
+	s.report.Writes = append(s.report.Writes, explain.Write{
+		Series:      xxhash.Sum64(fmt.Appendln(nil, writer, n, host, url, i.Variant, i.labels)),
+		Source:      xxhash.Sum64(fmt.Appendln(nil, i.target.Component, i.target.Key)),
+		Description: formatLabels(i.labels),
+		Target:      status.HidePasswords(i.target.URL),
+		Job:         i.Job,
+	})
+}
+
 // A query for the present finds no item whose time is outside these limits.
 const (
 	maxAge  = 5 * time.Minute // PromQL's lookback
@@ -148,95 +203,4 @@ func describeTime(at, now time.Time) string {
 		return fmt.Sprintf(text, shown, at.Sub(now).Round(time.Second), "future")
 	}
 	return ""
-}
-
-// maxDelay is the delay that the status tolerates.
-const maxDelay = 8 * time.Second
-
-// judgeLosses returns whether the recent losses of an endpoint concern an item of a tenant. own has only this node.
-// The outcome is Sent if all of them have ended, or are known to be about others.
-func judgeLosses(e status.Endpoint, own *fleet.Status, item labels.Labels, tenant string) (outcome explain.Outcome, text string) {
-	outcome = explain.Sent
-	text = "sent without a known error"
-	for _, f := range own.Nodes[0].Findings {
-		isOfEndpoint := f.Kind == accounting.Discards && f.Component == e.Component && f.Endpoint == e.URL
-		isOfOtherTenant := f.Tenant != "" && tenant != "" && f.Tenant != tenant
-		if !isOfEndpoint || isOfOtherTenant {
-			continue
-		}
-
-		reason := strings.TrimSuffix(f.Reason+": "+f.Response, ": ")
-		isNamed := names(f.Example+" "+f.Response, item)
-		hasEnded := own.HasLossEnded(f)
-		switch {
-		case hasEnded && isNamed && f.Unit != accounting.Samples: // the log may have had no line since
-			outcome = explain.Unknown
-			text = fmt.Sprintf("it was last rejected at %s: %s", humanize.TimeInUTC(f.Latest), reason)
-		case hasEnded && isNamed && outcome == explain.Sent:
-			text = fmt.Sprintf("sent without a known error since %s; before, it was rejected: %s", humanize.TimeInUTC(f.Latest), reason)
-		case hasEnded:
-		case isNamed:
-			return explain.Rejected, "rejected: " + reason
-		case f.Example == "" && !strings.Contains(f.Response, "{"):
-			outcome = explain.Unknown
-			text = fmt.Sprintf("the endpoint loses some %s, and this may be one: %s", e.Units(), reason)
-		case f.Example == "": // the response names only the first of the rejected items
-			outcome = explain.Unknown
-			text = "it may be among the data that the receiver rejects: " + reason
-		case outcome == explain.Sent:
-			text = "sent without a known error; the receiver rejects other data, which divvy fleet status names"
-		}
-	}
-	return outcome, text
-}
-
-// judgeQueue returns the state of a tenant's queue. The outcome is Sent if it delivers in time.
-func judgeQueue(e status.Endpoint, tenant string) (explain.Outcome, string) {
-	tenantErr, hasOwnQueue := e.WaitingTenants[tenant]
-	isBehind := e.Delay() > maxDelay
-	isMainCurrent := e.Behind <= maxDelay
-
-	switch {
-	case e.Via != "":
-		return explain.Unknown, fmt.Sprintf("handed to node %s, because this node's requests fail; see divvy fleet status", e.Via)
-	case tenantErr != "":
-		return explain.Waiting, "waiting, because the tenant's requests fail: " + tenantErr
-	case hasOwnQueue && isBehind && findTenantError(e, tenant) != "":
-		return explain.Waiting, "waiting; the tenant's last response was " + findTenantError(e, tenant)
-	case hasOwnQueue && isBehind:
-		return explain.Waiting, "waiting behind the tenant's older data, which may be on another node; see divvy fleet status"
-	case isBehind && isMainCurrent && e.Apart > 0:
-		return explain.Unknown, fmt.Sprintf("some %s are waiting, perhaps this one: %s", e.Units(), e.LastFailure)
-	case len(e.WaitingTenants) > 0 && isMainCurrent && e.WaitingTenants[""] == "": // only other tenants fail
-	case e.Refused:
-		return explain.Rejected, "rejected: " + cmp.Or(findTenantError(e, tenant), e.Err)
-	case e.Err != "":
-		return explain.Waiting, "waiting, because requests fail: " + e.Err
-	case isBehind && e.WaitsFor != "":
-		return explain.Waiting, "waiting for the older data of node " + e.WaitsFor
-	case isBehind:
-		return explain.Waiting, fmt.Sprintf("waiting: the queue is %s behind", e.Delay().Round(time.Second))
-	}
-	return explain.Sent, ""
-}
-
-func findTenantError(e status.Endpoint, tenant string) string {
-	for _, t := range e.Tenants {
-		if t.Name == tenant {
-			return t.Err
-		}
-	}
-	return ""
-}
-
-var nameSeparator = regexp.MustCompile(`[\s"'\\{}(),=]+`)
-
-// names reports whether an error names the metric, or else the file or the job of a stream, and no other job.
-func names(text string, item labels.Labels) bool {
-	terms := nameSeparator.Split(text, -1)
-	job := item.Get(model.JobLabel)
-	subject := cmp.Or(item.Get(model.MetricNameLabel), item.Get("filename"), job)
-
-	namesOtherJob := slices.Contains(terms, model.JobLabel) && !slices.Contains(terms, job)
-	return subject != "" && slices.Contains(terms, subject) && !namesOtherJob
 }

@@ -31,6 +31,7 @@ import (
 const (
 	maxFetches  = 4    // at a time, because each holds a page in memory
 	maxFollowed = 1000 // series of one target or writer
+	maxCompared = 10   // series of one target; targets that collide usually do so in all of them
 )
 
 // A page is the part of a target's response that concerns the query.
@@ -215,14 +216,15 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	}
 
 	for _, f := range s.Status.Findings {
-		if f.Kind == accounting.Fails && f.Unit == accounting.Samples && f.Endpoint == targets.NameJob(&t) {
+		isOfJob := f.Kind == accounting.Fails && f.Unit == accounting.Samples && f.Endpoint == targets.NameJob(&t)
+		if isOfJob && !s.describeSelf().HasLossEnded(f) {
 			i.loss = f.Reason
 			i.mayCollide = f.Component != t.Component
 		}
 	}
 
 	i.Evidence = explain.SameItem
-	for _, exposed := range p.series {
+	for n, exposed := range p.series {
 		name := exposed.labels.Get(model.MetricNameLabel)
 		series := i.with(at, "the target is up, and has %s", name)
 		if t.Health != status.Up {
@@ -232,6 +234,9 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 		series.labels = exposed.labels
 		series.time = exposed.time
 		series.isGuess = s.lacksLabels(exposed.labels)
+		if n < maxCompared {
+			series.target = &t
+		}
 
 		if ahead := time.Until(exposed.time); ahead > scrapecache.MaxAhead {
 			s.end(explain.Lost, series.with(at, "the scrape drops it, because its timestamp is %s in the future", ahead.Round(time.Second)))

@@ -102,6 +102,8 @@ type item struct {
 	isUncertain bool          // a component may have changed the labels, so later rules are not tried
 	loss        string        // why the scrapes of its job lose samples
 	mayCollide  bool          // the loss is that of a later rule, which gives several series the same labels
+
+	target *status.Target // only for the first series of a page, whose writes are recorded
 }
 
 func newItem(lset labels.Labels, evidence explain.Evidence) item {
@@ -120,6 +122,11 @@ func (i item) with(at explain.Step, format string, args ...any) item {
 func (i item) withGap(at explain.Step, format string, args ...any) item {
 	at.IsGap = true
 	return i.with(at, format, args...)
+}
+
+// describeSelf returns the status of a fleet that has only this node.
+func (s *search) describeSelf() *fleet.Status {
+	return &fleet.Status{At: time.Now(), Nodes: []fleet.Node{s.Status}}
 }
 
 // at returns the place of a step: a component, or a block in it.
