@@ -29,8 +29,8 @@ func TestDeliveryProblemNamesTheCauseOfTheLag(t *testing.T) {
 	f(status.Endpoint{Lag: time.Minute, Backlog: 5}, "w is 1m0s behind in sending to U")
 	f(status.Endpoint{FailingSince: since, Err: "EOF"}, "w cannot deliver to U since 11:59:00 UTC: EOF")
 
-	f(status.Endpoint{Via: "b", FailingSince: since, Err: "EOF"}, "w delivers to U through node b, and cannot reach the receiver directly: EOF")
-	f(status.Endpoint{Via: "b", Lag: time.Minute}, "w is 1m0s behind in sending to U through node b, and cannot reach the receiver directly")
+	f(status.Endpoint{Via: "b", FailingSince: since, Err: "EOF"}, "w sends to U through node b, because its own requests fail: EOF")
+	f(status.Endpoint{Via: "b", Lag: time.Minute}, "w is 1m0s behind in sending to U through node b, because its own requests fail")
 
 	f(status.Endpoint{WaitsFor: "b", Lag: 3 * time.Second}, "")
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Minute}, "w waits for node b, whose older samples must reach U first")

@@ -99,7 +99,7 @@ func newDeliveryProblem(code condition.Code, e status.Endpoint, now time.Time) N
 		p.Since = e.FailingTenants.Since
 		p.Cause = summariseFailingTenants(e.FailingTenants)
 	case condition.QueueRelayed:
-		p.Cause = "the receiver is reachable only through node " + e.Via
+		p.Cause = "its own requests fail, so it sends through node " + e.Via
 		if e.Delay() > maxLag {
 			p.Severity = SeverityDelayed
 		}
@@ -161,11 +161,11 @@ func describeDelivery(p Problem, e status.Endpoint, now time.Time) string {
 		}
 		return fmt.Sprintf("%s %s to %s since %s: %s", e.Component, state, e.URL, since, DescribeFailingTenants(e.FailingTenants))
 	case condition.QueueRelayed:
-		text = e.Component + " delivers"
+		text = e.Component + " sends"
 		if e.Delay() > maxLag {
 			text = behind
 		}
-		text += fmt.Sprintf(" to %s through node %s, and cannot reach the receiver directly", e.URL, e.Via)
+		text += fmt.Sprintf(" to %s through node %s, because its own requests fail", e.URL, e.Via)
 	case condition.ReceiverRejects:
 		text = fmt.Sprintf("%s: receiver %s rejects %s since %s; they are lost", e.Component, e.URL, e.Units(), since)
 	case condition.QueueWaiting:

@@ -146,7 +146,7 @@ func newReadLagProblem(id, text string, logs int, since time.Time) NodeProblem {
 		Count:     logs,
 		Since:     since,
 		Text:      text,
-		Cause:     "logs are written faster than they are read",
+		Cause:     "logs are written faster than they are read, or their last line has no newline",
 	})
 }
 

@@ -3,13 +3,13 @@ package fleet
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/base/condition"
+	"github.com/divvy-collector/divvy/base/humanize"
 )
 
 // Kinds of the events about problems.
@@ -22,10 +22,35 @@ const (
 // flapping target does not displace the death of a node. It is safe for concurrent use.
 type problemLog struct {
 	mu       sync.Mutex
-	open     map[string]Event // the starts, by Event.Problem
-	past     []Event          // pairs of a start and its end
+	open     map[string]openProblem // by Event.Problem
+	past     []Event                // pairs of a start and its end
 	observed time.Time
 	isClosed bool
+}
+
+// An openProblem is a problem that has not ended, with the event of its start.
+type openProblem struct {
+	Problem
+	start Event
+}
+
+// newProblemEvent returns the start of a problem that a node observes, which may be that of other nodes.
+func newProblemEvent(p Problem, observer string, now time.Time) Event {
+	e := Event{At: ChooseEarlier(p.Since, now), Seen: observer, Node: observer, Kind: EventProblem, Moved: -1}
+	e.Text = string(p.Severity) + ": " + joinClauses(p.Component, p.Cause)
+	e.Problem = fmt.Sprintf("%s %s %s %s %s %d %s", p.Code, p.Component, p.Job, p.App, p.Endpoint, p.Status, p.Reason)
+	if p.Tenant != "" {
+		e.Problem += " " + p.Tenant
+	}
+
+	switch nodes := p.Nodes.Names(); {
+	case len(nodes) == 1:
+		e.Node = nodes[0]
+	case len(nodes) > 1:
+		e.Node = ""
+		e.Text += " (on " + humanize.List(nodes) + ")"
+	}
+	return e
 }
 
 // observe records the current problems of a node.
@@ -36,23 +61,27 @@ func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 		return
 	}
 
-	open := map[string]Event{}
+	open := map[string]openProblem{}
 	for _, p := range problems {
-		e := Event{At: ChooseEarlier(p.Since, now), Seen: node, Node: node, Kind: EventProblem, Moved: -1}
-		e.Text = string(p.Severity) + ": " + joinClauses(p.Component, p.Cause)
-		e.Problem = fmt.Sprintf("%s %s %s %s %s %d %s", p.Code, p.Component, p.Job, p.App, p.Endpoint, p.Status, p.Reason)
-		if p.Tenant != "" {
-			e.Problem += " " + p.Tenant
-		}
-		open[e.Problem] = cmp.Or(l.open[e.Problem], e)
+		e := newProblemEvent(p, node, now)
+		open[e.Problem] = openProblem{p, cmp.Or(l.open[e.Problem].start, e)}
 	}
 
-	for id, start := range l.open {
-		if _, lasts := open[id]; !lasts {
-			end := start
+	for id, old := range l.open {
+		// The status omits an effect once it knows the cause, such as the timeout behind a delay.
+		isCause := func(p Problem) bool {
+			return p.Component == old.Component && p.Endpoint == old.Endpoint && explains(p.Code, old.Code)
+		}
+
+		switch _, lasts := open[id]; {
+		case lasts:
+		case slices.ContainsFunc(problems, isCause):
+			open[id] = old
+		default:
+			end := old.start
 			end.At = now
 			end.Kind = EventResolved
-			l.past = append(l.past, start, end)
+			l.past = append(l.past, old.start, end)
 		}
 	}
 
@@ -71,7 +100,10 @@ func (l *problemLog) listEvents(since time.Time) (list []Event) {
 			list = append(list, pair...)
 		}
 	}
-	return slices.AppendSeq(list, maps.Values(l.open))
+	for _, p := range l.open {
+		list = append(list, p.start)
+	}
+	return list
 }
 
 // ListEventsSince returns the cluster events that this node has observed since a time, and the starts and

@@ -81,7 +81,7 @@ func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 		status.Source{Name: "/slower", Lag: time.Hour}, status.Source{Name: "/gone", Lag: time.Hour, Err: "permission denied"})
 	want := []fleet.Problem{{
 		Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: fleet.AboutDelivery, Component: "loki.source.file.x",
-		Severity: fleet.SeverityDelayed, Cause: "logs are written faster than they are read", Nodes: fleet.NewNodeSet("a"), Runbook: "runbooks#reading-logs-is-behind",
+		Severity: fleet.SeverityDelayed, Cause: "logs are written faster than they are read, or their last line has no newline", Nodes: fleet.NewNodeSet("a"), Runbook: "runbooks#reading-logs-is-behind",
 		Code: condition.ReadingBehind, Count: 2,
 	}}
 	got := w.Nodes["a"].Fleet(t.Context()).Problems

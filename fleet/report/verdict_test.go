@@ -303,8 +303,8 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 			Code: condition.QueueWaiting, Endpoint: "U",
 			Since: since, Nodes: fleet.NewNodeSet("a", "b"), Runbook: "runbooks#divvybackloggrowing",
 		}, {
-			Text: "c: w delivers to U through node a, and cannot reach the receiver directly", About: fleet.AboutDelivery, Component: "w",
-			Severity: fleet.SeverityWarning, Cause: "the receiver is reachable only through node a",
+			Text: "c: w sends to U through node a, because its own requests fail", About: fleet.AboutDelivery, Component: "w",
+			Severity: fleet.SeverityWarning, Cause: "its own requests fail, so it sends through node a",
 			Code: condition.QueueRelayed, Endpoint: "U",
 			Since: since, Nodes: fleet.NewNodeSet("c"), Runbook: "runbooks#divvybackloggrowing",
 		}}

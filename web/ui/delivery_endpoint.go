@@ -130,7 +130,7 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 
 	switch b := fleet.ExplainLag("", e); {
 	case b.State == fleet.BacklogRelayed:
-		return "busy", "delivering through " + b.Peer + "; cannot reach the receiver directly" + formatError(": ", e)
+		return "busy", "sending through " + b.Peer + "; its own requests fail" + formatError(": ", e)
 	case e.Refused:
 		return "bad", "Receiver rejects " + e.Units() + " since " + humanize.Clock(now, e.FailingSince) +
 			"; they are lost: " + e.Err

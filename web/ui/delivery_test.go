@@ -28,7 +28,7 @@ func TestEndpointStateIsDescribed(t *testing.T) {
 		"busy", "delivering; some series fail, and only those are behind by 3 min, in a side queue")
 	f(status.Endpoint{Sent: 1, Apart: 7, Lag: 3 * time.Minute, Backlog: 9, Behind: time.Minute},
 		"bad", "behind by 3 min, with failing series in a side queue")
-	f(status.Endpoint{Via: "b", Err: "EOF", FailingSince: now.Add(-time.Hour)}, "busy", "delivering through b; cannot reach the receiver directly: EOF")
+	f(status.Endpoint{Via: "b", Err: "EOF", FailingSince: now.Add(-time.Hour)}, "busy", "sending through b; its own requests fail: EOF")
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Hour}, "busy", "waits for b, whose older samples must arrive first")
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Hour, Err: "EOF"}, "busy", "waits for b, whose older samples must arrive first; last error: EOF")
 	f(status.Endpoint{Sent: 1, Lag: 3 * time.Minute}, "bad", "behind by 3 min")
