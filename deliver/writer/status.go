@@ -37,10 +37,15 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 }
 
 func (qs *queueSet) sumStatus(totals deliver.Totals, now time.Time) deliver.Status {
-	s := qs.main.Status(totals, now).Plus(qs.side.loadRetired())
+	s := qs.main.Status(totals, now)
+	if qs.isErrorOutdated(qs.main, s) {
+		clearReceiverError(&s)
+	}
+
+	s = s.Plus(qs.side.loadRetired())
 	for _, r := range qs.side.list() {
 		side := r.Status(deliver.Totals{}, now)
-		if r.role == seriesRole {
+		if r.role == seriesRole || qs.isErrorOutdated(r, side) {
 			clearReceiverError(&side)
 		}
 
@@ -71,7 +76,19 @@ func (qs *queueSet) sumStatus(totals deliver.Totals, now time.Time) deliver.Stat
 	return s
 }
 
-// clearReceiverError keeps the failure of some series from appearing as an outage of the endpoint.
+// isErrorOutdated reports whether the failed records of a queue have moved to another queue or node, and the
+// receiver has worked since. Without new records, the queue would never learn that. s is its status.
+func (qs *queueSet) isErrorOutdated(r *queueRunner, s deliver.Status) bool {
+	if s.FailingSince.IsZero() || s.Refused || !r.isEmpty() {
+		return false
+	}
+
+	contact, isRelaying := qs.route.loadContact()
+	isRecent := func(worked time.Time) bool { return worked.After(s.FailingSince) && worked.After(contact.Failed) }
+	return !isRelaying && (isRecent(contact.Accepted) || isRecent(contact.ProbeOK))
+}
+
+// clearReceiverError keeps a partial or past failure from appearing as an outage of the endpoint.
 // LastError still has the response, and an error of the disk stays.
 func clearReceiverError(s *deliver.Status) {
 	if s.Err == s.LastError {
@@ -173,8 +190,12 @@ func (qs *queueSet) findTrouble() (since time.Time, side bool, reason error) {
 	if qs.route.loadVia() != "" && qs.main.Stats().Degraded == nil {
 		return since, false, nil // a peer delivers
 	}
+
 	if reason != nil {
-		return since, false, reason
+		isOfReceiver := condition.FromError(reason).Code == condition.WriterBlocked
+		if !isOfReceiver || !qs.isErrorOutdated(qs.main, qs.main.Status(deliver.Totals{}, time.Now())) {
+			return since, false, reason
+		}
 	}
 
 	for _, r := range slices.DeleteFunc(slices.Clone(qs.side.list()), (*queueRunner).isEmpty) {
