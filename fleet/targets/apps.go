@@ -30,9 +30,18 @@ func nameApp(discovered telemetry.Labels) string {
 	return get("namespace") + "/" + name
 }
 
-// findPodHost returns the Kubernetes node of a discovered pod, or "".
+// findPodHost returns the Kubernetes node of a discovered pod, or "". The endpoint of a Service has the labels of
+// its pod only if discovery watches that too.
 func findPodHost(discovered telemetry.Labels) string {
-	return discovered.Get("__meta_kubernetes_pod_node_name")
+	get := func(name string) string { return discovered.Get("__meta_kubernetes_" + name) }
+
+	switch {
+	case get("endpointslice_address_target_kind") == "Pod":
+		return cmp.Or(get("pod_node_name"), get("endpointslice_endpoint_node_name"))
+	case get("endpoint_address_target_kind") == "Pod":
+		return cmp.Or(get("pod_node_name"), get("endpoint_node_name"))
+	}
+	return get("pod_node_name")
 }
 
 // nameTargets sets each value of names to the result of name for that target.

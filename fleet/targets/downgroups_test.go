@@ -97,6 +97,25 @@ func TestStartingPodDoesNotHideOneThatStaysDown(t *testing.T) {
 	f(groupOutages([]outage{lasting}, nil, hosts)[0], groupOutages([]outage{starting}, nil, hosts)[0])
 }
 
+func TestPodIsRecognisedInEachRole(t *testing.T) {
+	f := func(want string, pairs ...string) {
+		t.Helper()
+		for i := 0; i < len(pairs); i += 2 {
+			pairs[i] = "__meta_kubernetes_" + pairs[i]
+		}
+		if got := findPodHost(labels.FromStrings(pairs...)); got != want {
+			t.Errorf("%q: got %q, want %q", pairs, got, want)
+		}
+	}
+
+	f("n1", "pod_node_name", "n1")
+	f("n1", "endpointslice_address_target_kind", "Pod", "endpointslice_endpoint_node_name", "n1")
+	f("n1", "endpointslice_address_target_kind", "Pod", "pod_node_name", "n1")
+	f("n1", "endpoint_address_target_kind", "Pod", "endpoint_node_name", "n1")
+	f("", "endpointslice_address_target_kind", "Node", "endpointslice_endpoint_node_name", "n1")
+	f("", "node_name", "n1")
+}
+
 // judgeNode returns the problems of a fleet that has only n.
 func judgeNode(n fleet.Node) []fleet.Problem {
 	f := fleet.Status{Nodes: []fleet.Node{n}}
