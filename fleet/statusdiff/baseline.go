@@ -85,8 +85,13 @@ func Compare(before, after *fleet.Status, removed ...string) (r Result) {
 		}
 	}
 
-	slices.SortStableFunc(r.New, func(a, b fleet.Problem) int { return rank(b.Severity) - rank(a.Severity) })
+	SortBySeverity(r.New)
 	return r
+}
+
+// SortBySeverity puts the worst problems first, and otherwise keeps their order.
+func SortBySeverity(list []fleet.Problem) {
+	slices.SortStableFunc(list, func(a, b fleet.Problem) int { return rank(b.Severity) - rank(a.Severity) })
 }
 
 // severities is in ascending order.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/base/humanize"
 	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/fleet/statusdiff"
 )
 
 // This file applies the criteria to the agents of a cluster, as a second fleet.
@@ -33,10 +34,16 @@ func (c criteria) judgeWithAgents(f fleet.Status) judgement {
 	}
 
 	ofAgents := c.forAgents(f.Agents).judge(f.Agents.Status)
+	merge := func(own, others []fleet.Problem) []fleet.Problem {
+		list := slices.Concat(own, markAgents(others))
+		statusdiff.SortBySeverity(list)
+		return list
+	}
+
 	return judgement{
-		failing: slices.Concat(j.failing, markAgents(ofAgents.failing)),
-		minor:   slices.Concat(j.minor, markAgents(ofAgents.minor)),
-		known:   slices.Concat(j.known, markAgents(ofAgents.known)),
+		failing: merge(j.failing, ofAgents.failing),
+		minor:   merge(j.minor, ofAgents.minor),
+		known:   merge(j.known, ofAgents.known),
 		pending: slices.Concat(j.pending, ofAgents.pending),
 	}
 }

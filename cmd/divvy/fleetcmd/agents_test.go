@@ -47,3 +47,14 @@ func TestGateJudgesTheAgents(t *testing.T) {
 	f("", criteria{unknown: []string{"agents"}}, silence)
 	f("1 problem to end (writer)", criteria{unknown: []string{"agents"}}, fail)
 }
+
+func TestLossOnAgentsPrecedesWarningOfCluster(t *testing.T) {
+	f := newFleetWithAgents()
+	f.Problems = []fleet.Problem{{Severity: fleet.SeverityWarning}}
+	f.Agents.Problems = []fleet.Problem{{Severity: fleet.SeverityLost}}
+
+	got := criteria{}.judgeWithAgents(*f).failing
+	if len(got) != 2 || got[0].Severity != fleet.SeverityLost {
+		t.Errorf("got %+v", got)
+	}
+}
