@@ -2,6 +2,7 @@ package targets
 
 import (
 	"cmp"
+	"maps"
 	"regexp"
 
 	"github.com/divvy-collector/divvy/cluster/owner"
@@ -44,7 +45,8 @@ func findPodHost(discovered telemetry.Labels) string {
 	return get("pod_node_name")
 }
 
-// nameTargets sets each value of names to the result of name for that target.
+// nameTargets sets each value of names to the result of name for that target, and deletes the targets that their
+// component no longer has.
 func (l *Local) nameTargets(names map[rowKey]string, name func(discovered telemetry.Labels) string) {
 	if l.cfg.Origins == nil {
 		return
@@ -60,7 +62,13 @@ func (l *Local) nameTargets(names map[rowKey]string, name func(discovered teleme
 			_, ok := names[rowKey{component: id, key: key}]
 			return ok
 		}
-		for key, discovered := range l.cfg.Origins(id, isWanted) {
+		origins := l.cfg.Origins(id, isWanted)
+		if origins == nil {
+			continue
+		}
+
+		maps.DeleteFunc(names, func(key rowKey, _ string) bool { return key.component == id })
+		for key, discovered := range origins {
 			names[rowKey{component: id, key: key}] = name(discovered)
 		}
 	}

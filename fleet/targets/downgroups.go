@@ -25,9 +25,9 @@ const podGrace = time.Minute
 // notServing matches the causes for which the scrape of a pod fails while it starts or stops.
 var notServing = regexp.MustCompile(`connection refused|connection reset|no route to host|EOF$|HTTP status 503`)
 
-// mayBeStartOrStop reports whether the start or the end of a pod can explain an outage. host is empty for other targets.
-func (out outage) mayBeStartOrStop(host string) bool {
-	return host != "" && out.At.Sub(out.Since) < podGrace && notServing.MatchString(out.Cause)
+// mayBeStartOrStop reports whether the start or the end of a pod can explain an outage.
+func (out outage) mayBeStartOrStop() bool {
+	return out.At.Sub(out.Since) < podGrace && notServing.MatchString(out.Cause)
 }
 
 // addFailing adds the groups of the owned targets that are down. A rollout waits for those that are no problem yet.
@@ -41,14 +41,18 @@ func (l *Local) addFailing(n *fleet.Node) {
 	hosts := maps.Clone(apps)
 	l.nameTargets(apps, nameApp)
 	l.nameTargets(hosts, findPodHost)
-	n.Down = groupOutages(down, apps, hosts)
 
-	for _, out := range down {
-		host := hosts[rowKey{component: out.Component, key: out.Key}]
-		if out.mayBeStartOrStop(host) && !slices.Contains(n.Awaited, out.Component) {
+	for i, out := range down {
+		// A pod that has ended since the outages were listed is no longer discovered.
+		host, isDiscovered := hosts[rowKey{component: out.Component, key: out.Key}]
+		mayBePod := host != "" || !isDiscovered
+		down[i].isInGrace = mayBePod && out.mayBeStartOrStop()
+
+		if down[i].isInGrace && !slices.Contains(n.Awaited, out.Component) {
 			n.Awaited = append(n.Awaited, out.Component)
 		}
 	}
+	n.Down = groupOutages(down, apps, hosts)
 }
 
 func (o *outageTracker) listFailing() []outage {
@@ -89,7 +93,7 @@ func groupOutages(list []outage, apps, hosts map[rowKey]string) []fleet.DownGrou
 			Count: byKey[key].Count + 1,
 			Since: fleet.ChooseEarlier(byKey[key].Since, cmp.Or(out.CauseSince, out.Since)),
 
-			IsInGrace: areOthersInGrace && out.mayBeStartOrStop(hosts[target]),
+			IsInGrace: areOthersInGrace && out.isInGrace,
 		}
 	}
 

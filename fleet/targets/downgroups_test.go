@@ -41,6 +41,8 @@ func TestDownPodsNameTheirHosts(t *testing.T) {
 }
 
 func TestPodThatStartsOrStopsIsNoProblemYet(t *testing.T) {
+	const ended = "(no longer discovered)"
+
 	// f judges a target on host whose scrapes have failed for some time.
 	f := func(host, cause string, failed time.Duration, want fleet.State, wantAwaited string) {
 		t.Helper()
@@ -53,6 +55,9 @@ func TestPodThatStartsOrStopsIsNoProblemYet(t *testing.T) {
 					return []status.Target{{Component: "pods", Job: "j", Key: 1, Health: status.Down, Cause: cause, At: time.Now()}}
 				},
 				Origins: func(string, func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+					if host == ended {
+						return map[owner.Key]telemetry.Labels{}
+					}
 					return map[owner.Key]telemetry.Labels{1: origin}
 				},
 			})
@@ -74,6 +79,8 @@ func TestPodThatStartsOrStopsIsNoProblemYet(t *testing.T) {
 	f("n1", "connection refused", 0, fleet.StateUnknown, "pods")
 	f("n1", "connection refused", 59*time.Second, fleet.StateUnknown, "pods")
 	f("n1", "server returned HTTP status 503 Service Unavailable", 0, fleet.StateUnknown, "pods")
+	f(ended, "connection refused", 0, fleet.StateUnknown, "pods")
+	f(ended, "connection refused", time.Minute, fleet.StateFaulty, "")
 	f("n1", "connection refused", time.Minute, fleet.StateFaulty, "")
 	f("n1", "server returned HTTP status 404 Not Found", 0, fleet.StateFaulty, "")
 	f("", "connection refused", 0, fleet.StateFaulty, "")
@@ -82,7 +89,7 @@ func TestPodThatStartsOrStopsIsNoProblemYet(t *testing.T) {
 func TestStartingPodDoesNotHideOneThatStaysDown(t *testing.T) {
 	now := time.Now()
 	lasting := outage{Key: 1, Job: "j", Cause: "connection refused", Since: now.Add(-time.Hour), At: now}
-	starting := outage{Key: 2, Job: "j", Cause: "connection refused", Since: now, At: now}
+	starting := outage{Key: 2, Job: "j", Cause: "connection refused", Since: now, At: now, isInGrace: true}
 	hosts := map[rowKey]string{{key: 1}: "n1", {key: 2}: "n1"}
 
 	f := func(groups ...fleet.DownGroup) {

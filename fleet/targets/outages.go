@@ -51,6 +51,7 @@ type outage struct {
 
 	updatedAt time.Time // when this node last observed or received it
 	source    string    // the peer from which it was last received; empty: this node has observed it
+	isInGrace bool      // see fleet.DownGroup; only addFailing sets it, in its copy
 }
 
 // An outageTracker records the failing targets of this node, and of peers from which it may take
