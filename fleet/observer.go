@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/base/backoff"
@@ -53,6 +54,9 @@ type Observer struct {
 	delays     delayTracker
 	logFaults  logFaultTracker
 	problemLog problemLog
+
+	fleetLog     problemLog // see RecordVerdict
+	needsVerdict atomic.Bool
 }
 
 // NewObserver returns an Observer without a past.

@@ -110,14 +110,19 @@ func (l *problemLog) listEvents(since time.Time) (list []Event) {
 // ends of its problems, in any order.
 func (o *Observer) ListEventsSince(since time.Time) []Event {
 	recent := slices.DeleteFunc(o.ListEvents(), func(e Event) bool { return e.At.Before(since) })
-	return append(recent, o.problemLog.listEvents(since)...)
+	return slices.Concat(recent, o.problemLog.listEvents(since), o.fleetLog.listEvents(since))
 }
 
 // StopRecordingProblems must be called when the components begin to stop, which resolves no problem.
 func (o *Observer) StopRecordingProblems() {
-	o.problemLog.mu.Lock()
-	defer o.problemLog.mu.Unlock()
-	o.problemLog.isClosed = true
+	o.problemLog.close()
+	o.fleetLog.close()
+}
+
+func (l *problemLog) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isClosed = true
 }
 
 // recordProblems passes the problems that this node can judge by itself to the problemLog.
@@ -125,14 +130,27 @@ func (o *Observer) recordProblems(n Node, coverage []Coverage, drift []Drift) {
 	f := Status{At: o.cfg.Now(), Nodes: []Node{n}, Coverage: coverage, Drift: drift}
 	hasPeers := len(o.cfg.ListLivePeers()) > 0
 
-	problems := slices.DeleteFunc(listProblems(&f), func(p Problem) bool {
+	problems := listProblems(&f)
+	o.needsVerdict.Store(hasPeers && slices.ContainsFunc(problems, Problem.isJudgedByFleet))
+
+	problems = slices.DeleteFunc(problems, func(p Problem) bool {
 		isLoopOfPeer := p.Code == condition.CrashLoop && p.Endpoint != ""
 		hasOwnEvent := p.Code == condition.NodeGone || p.Code == condition.ConfigRejected || isLoopOfPeer
-		needsPeers := hasPeers && slices.Contains(judgedByFleet, p.Code)
-		return p.isNote() || hasOwnEvent || needsPeers
+		return p.isNote() || hasOwnEvent || (hasPeers && p.isJudgedByFleet())
 	})
 	o.problemLog.observe(n.Name, problems, f.At)
 }
+
+// NeedsVerdict reports whether this node may have a problem that only the status of the fleet can confirm.
+func (o *Observer) NeedsVerdict() bool { return o.needsVerdict.Load() }
+
+// RecordVerdict records the start and the end of such problems. all has the current problems of the fleet.
+func (o *Observer) RecordVerdict(all []Problem) {
+	problems := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.isJudgedByFleet() })
+	o.fleetLog.observe(o.cfg.Self, problems, o.cfg.Now())
+}
+
+func (p Problem) isJudgedByFleet() bool { return !p.isNote() && slices.Contains(judgedByFleet, p.Code) }
 
 // judgedByFleet has the codes that depend on the counts of all nodes.
 var judgedByFleet = codes{codeDropsAll, codeIsSilent, condition.Code(accounting.IsDeadEnd), condition.VolumeCollapsed}

@@ -38,6 +38,8 @@ type nodeJobs struct {
 	Jobs      []jobCount `json:"jobs"`
 	IsWorking bool       `json:"working"` // its components run, and the cluster lets them
 	IsSettled bool       `json:"settled"` // see settleTime
+
+	NeedsVerdict bool `json:"needsVerdict,omitempty"` // see Config
 }
 
 // A jobCounter counts the jobs of this node. It is safe for concurrent use.
@@ -64,6 +66,8 @@ func (c *jobCounter) countJobs() nodeJobs {
 		Jobs:      jobs,
 		IsWorking: !c.isStopped.Load() && view.Admits(now),
 		IsSettled: !isMoving && now.Sub(c.started) >= settleTime,
+
+		NeedsVerdict: c.cfg.NeedsVerdict(),
 	}
 }
 

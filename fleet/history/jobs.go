@@ -262,7 +262,7 @@ func (j *jobState) describeChange(c jobCount) string {
 
 	at := humanize.TimeInUTC(j.Since)
 	if j.Change == vanished {
-		return fmt.Sprintf("job %s has vanished, as first seen at %s: it had %s", j.Name, at, humanize.CountOf(j.Inputs, input))
+		return fmt.Sprintf("job %s has vanished, as first seen at %s: it last had %s", j.Name, at, humanize.CountOf(j.Inputs, input))
 	}
 
 	verb := "multiplied"

@@ -74,14 +74,14 @@ func TestChangedJobGetsOneNote(t *testing.T) {
 		}
 	}
 
-	f("job shop has vanished, as first seen at 00:01:00 UTC: it had 6 targets", scrape(4, 6, 600), scrape(2, 0, 0))
+	f("job shop has vanished, as first seen at 00:01:00 UTC: it last had 6 targets", scrape(4, 6, 600), scrape(2, 0, 0))
 	f("job shop has gone quiet, as first seen at 00:01:00 UTC: from 600 to 0 series", scrape(4, 6, 600), scrape(20, 6, 0))
 	f("job shop has multiplied, as first seen at 00:01:00 UTC: from 60 to 600 series", scrape(4, 6, 60), scrape(20, 6, 600))
 	f("job shop has multiplied, as first seen at 00:01:30 UTC: from 62 to 600 series", scrape(4, 6, 60), scrape(1, 6, 240), scrape(1, 6, 420), scrape(2, 6, 600))
 	f("job shop has gone quiet, as first seen at 00:01:00 UTC: from 20 to 0 lines/s", read(4, 20), read(2, 0))
 	f("job shop has multiplied, as first seen at 00:01:00 UTC: from 20 to 190 lines/s", read(4, 20), read(2, 190))
-	f("job shop has vanished, as first seen at 00:01:00 UTC: it had 1 log", read(4, 20), phase{samples: 2})
-	f("job shop has vanished, as first seen at 00:07:00 UTC: it had 1 target", phase{samples: 4}, scrape(24, 1, 60), phase{samples: 2})
+	f("job shop has vanished, as first seen at 00:01:00 UTC: it last had 1 log", read(4, 20), phase{samples: 2})
+	f("job shop has vanished, as first seen at 00:07:00 UTC: it last had 1 target", phase{samples: 4}, scrape(24, 1, 60), phase{samples: 2})
 }
 
 func TestOrdinaryChangesGetNoNote(t *testing.T) {

@@ -47,6 +47,12 @@ type Config struct {
 	Events  func(since time.Time) []fleet.Event // that this process has observed, with those of its problems
 	Targets func() []*status.Target             // that this node owns
 	Sources func() ([]status.Source, time.Time) // of logs, and when they were listed
+
+	// NeedsVerdict reports whether this node may have a problem that only the status of the fleet can confirm.
+	NeedsVerdict func() bool
+
+	// RecordVerdict adds such problems to Events. They have ended unless isNeeded, which saves a poll of the status.
+	RecordVerdict func(ctx context.Context, isNeeded bool)
 }
 
 // A Keeper maintains this node's Record. It is safe for concurrent use.
@@ -190,6 +196,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		isPolling := k.exchangeEvents(ctx)
 		if isPolling && isDue && !sampleDue.IsZero() {
 			k.sampleJobs(ctx)
+		} else if isDue {
+			k.cfg.RecordVerdict(ctx, false) // the polling node continues them
 		}
 		if isDue {
 			sampleDue = time.Now().Add(poll.UntilNext(k.cfg.Now(), interval))
@@ -292,9 +300,10 @@ func (k *Keeper) setFetched(p fleet.Peer, at time.Time) {
 	maps.DeleteFunc(k.fetched, func(_ process, at time.Time) bool { return k.cfg.Now().Sub(at) >= wholeInterval })
 }
 
-// sampleJobs compares the jobs of all nodes with their usual volume.
+// sampleJobs compares the jobs of all nodes with their usual volume, and records the problems of the fleet.
 func (k *Keeper) sampleJobs(ctx context.Context) {
-	s := newSample(poll.All(ctx, k.poller, poll.Request{Want: poll.WantJobs}, k.counter.countJobs), k.cfg.Now())
+	polled := poll.All(ctx, k.poller, poll.Request{Want: poll.WantJobs}, k.counter.countJobs)
+	s := newSample(polled, k.cfg.Now())
 
 	k.mu.Lock()
 	jobs, noted := k.record.Jobs.observe(s, k.record.Events)
@@ -302,4 +311,5 @@ func (k *Keeper) sampleJobs(ctx context.Context) {
 	k.mu.Unlock()
 
 	k.add(newRecord(s.at, noted))
+	k.cfg.RecordVerdict(ctx, slices.ContainsFunc(polled.Values(), func(n nodeJobs) bool { return n.NeedsVerdict }))
 }

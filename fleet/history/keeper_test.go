@@ -45,6 +45,8 @@ func (n *testNode) load() *Keeper {
 func (n *testNode) replaceKeeper() {
 	started := time.Now()
 	cfg := Config{Env: n.NewEnv(), Targets: func() []*status.Target { return nil }}
+	cfg.NeedsVerdict = func() bool { return false }
+	cfg.RecordVerdict = func(context.Context, bool) {}
 	cfg.Events = func(time.Time) []fleet.Event {
 		n.mu.Lock()
 		defer n.mu.Unlock()

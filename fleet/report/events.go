@@ -17,8 +17,24 @@ func (r *Reporter) newKeeper() *history.Keeper {
 		return sources, now.Add(-age)
 	}
 
-	cfg := history.Config{Env: r.cfg.Env, Events: r.listLocalEvents, Targets: r.Local.ListOwned, Sources: listSources}
+	cfg := history.Config{
+		Env:           r.cfg.Env,
+		Events:        r.listLocalEvents,
+		Targets:       r.Local.ListOwned,
+		Sources:       listSources,
+		NeedsVerdict:  func() bool { return r.Observer.NeedsVerdict() },
+		RecordVerdict: r.recordVerdict,
+	}
 	return history.NewKeeper(cfg, r.poller)
+}
+
+// recordVerdict implements history.Config.RecordVerdict.
+func (r *Reporter) recordVerdict(ctx context.Context, isNeeded bool) {
+	var problems []fleet.Problem
+	if isNeeded {
+		problems = r.Fleet(ctx).Problems
+	}
+	r.Observer.RecordVerdict(problems)
 }
 
 // Events returns the history of the fleet, the oldest event first.
