@@ -49,7 +49,9 @@ func TestWhyFollowsPushedSeriesThroughTheRules(t *testing.T) {
 	for _, name := range []string{"carts", "debug_depth"} {
 		postJSON(t, "http://"+fx.host+":25001/v1/metrics", fmt.Sprintf(gauge, name, time.Now().UnixNano()))
 	}
+	postJSON(t, "http://"+fx.host+":25001/v1/metrics", fmt.Sprintf(gauge, "backups", time.Now().Add(-3*time.Hour).UnixNano()))
 
+	d.checkFleetOutput(1, "why backups", "^misdated", `3h0m\d+s in the past`)
 	d.checkFleetOutput(0, `why orders{job="shop",cluster="eu"}`, "^sent", `prometheus.receive_http.in .*orders last arrived \d+s ago`)
 	d.checkFleetOutput(0, "why carts", "^sent", `otelcol.exporter.prometheus.in .*carts last arrived`)
 	d.checkFleetOutput(1, "why debug_calls", "^dropped", "rule 1")

@@ -207,6 +207,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("not found", "monitor eu/checkout matches nothing", `orders{job="checkout"}`)
 	f("dropped", at("target rule")+"rule 1 .* drops the target", `orders{job="hidden"}`)
 	f("down", "503", `orders{job="down"}`)
+	f("unknown and not exposed", "not known whether its page has these labels", `{service_name="checkout"}`)
 	f("not exposed", "similar: orders", `order{job="shop"}`)
 	f("not exposed", "not with these labels", `paths{job="wide",id="77"}`)
 	f("not exposed", "not on its page", `orders{job="empty"}`)

@@ -175,7 +175,7 @@ func (p *prometheusExporter) warnAboutCollisions(d pmetric.Metrics) {
 }
 
 // ListPushed serves divvy fleet why: see receive.Receiver.ListPushed.
-func (p *prometheusExporter) ListPushed() iter.Seq2[telemetry.Labels, time.Time] {
+func (p *prometheusExporter) ListPushed() iter.Seq[receive.Push] {
 	return p.receiver.ListPushed()
 }
 

@@ -143,7 +143,7 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 }
 
 // ListPushed serves divvy fleet why: see receive.Receiver.ListPushed.
-func (r *receiveHTTP) ListPushed() iter.Seq2[telemetry.Labels, time.Time] {
+func (r *receiveHTTP) ListPushed() iter.Seq[receive.Push] {
 	return r.receiver.ListPushed()
 }
 

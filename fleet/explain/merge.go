@@ -13,7 +13,7 @@ type Part struct {
 	Report
 	Node    string
 	Failure string // why there is no report
-	HasDied bool   // its shared targets have moved, so it matters only if no other node has the item
+	HasDied bool   // its shared targets have moved, so it does not matter if only those have the item
 }
 
 // maxTrails is about what fits on two screens.
@@ -54,7 +54,7 @@ func Merge(parts []Part) (all Report) {
 		all.Add(t)
 	}
 
-	rank := map[Outcome]int{NotExposed: -1, Sent: 1}
+	rank := map[Outcome]int{NotExposed: 1, Sent: 2} // unrelated targets must not displace a fault
 	slices.SortStableFunc(all.Trails, func(a, b Trail) int { return cmp.Or(rank[a.Outcome]-rank[b.Outcome], cmp.Compare(a.Job, b.Job)) })
 	all.Trails = slices.Concat(gaps, listCollisions(parts), all.Trails)
 
@@ -90,10 +90,11 @@ func listGaps(parts []Part, total Report, best Evidence) []Trail {
 
 	isSilent := func(p Part) bool { return len(p.Trails) == 0 && !p.HasDied }
 	hasSilent := slices.ContainsFunc(parts, isSilent)
+	isShared := best == SameItem && !slices.ContainsFunc(parts, func(p Part) bool { return p.HasUnshared })
 	for _, p := range parts {
 		unowned := p.Elsewhere - (total.Matching - p.Matching)
 		switch {
-		case p.HasDied && best < SameSource:
+		case p.HasDied && !isShared:
 			add(p.Node, "the node has died, so its own targets and logs are not examined")
 		case isSilent(p):
 			add(p.Node, "the targets and logs of the node are not examined: "+cmp.Or(p.Failure, "it has reported nothing"))

@@ -77,6 +77,13 @@ func TestMergedVerdictCoversOnlyWhatWasExamined(t *testing.T) {
 	dead := Part{Node: "b", HasDied: true}
 	f("1x unknown [b]", newPart("a", 0), dead)
 	f("1x sent [a]", newPart("a", 1, sent), dead)
+	f("1x unknown [b], 1x not exposed [a]", newPart("a", 1, newTrail(NotExposed, SameSource, Step{})), dead)
+
+	withFile := newPart("a", 1, sent)
+	withFile.HasUnshared = true
+	f("1x unknown [b], 1x sent [a]", withFile, dead)
+
+	f("1x down [a], 1x not exposed [a]", newPart("a", 2, newTrail(NotExposed, SameSource, Step{}), newTrail(Down, SameSource, Step{})))
 
 	listener := newPart("b", 0)
 	listener.Unseen = "it may be pushed"

@@ -151,6 +151,9 @@ type Report struct {
 	// Elsewhere is the number of matching targets that a node has discovered and leaves to others.
 	Elsewhere int `json:"elsewhere,omitempty"`
 
+	// HasUnshared says that the item has a source that would not move to another node, such as a file.
+	HasUnshared bool `json:"hasUnshared,omitempty"`
+
 	Writes []Write `json:"writes,omitempty"` // only of a node: the first ones of each target
 }
 

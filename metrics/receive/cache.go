@@ -85,7 +85,8 @@ type cacheEntry struct {
 	epoch    telemetry.Epoch  // when it was resolved
 	shard    *shard           // never changes, so it may be read without a mutex
 	lastUsed time.Time        // start of the last request that used it
-	pins     int              // requests that are using it
+	sampled  int64            // Unix ms of the last sample in that request; 0: it had none
+	pins     int32            // requests that are using it
 	isCached bool             // is in shard.series; otherwise the last unpin releases it
 
 	// Most samples do not need these fields, so they are in other cache lines.
@@ -110,6 +111,8 @@ type handleQuery struct {
 	md     *telemetry.Metadata // nil: no metadata to forward
 	epoch  telemetry.Epoch     // the handle must be of this epoch
 	now    time.Time
+
+	sampled int64 // see cacheEntry
 }
 
 // isValidFor reports whether e has the epoch and metadata that q requires.
@@ -127,13 +130,14 @@ func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	e := s.findLocked(q)
 	if e.isValidFor(q) {
 		e.pins++
-		e.lastUsed = q.now
+		e.lastUsed, e.sampled = q.now, q.sampled
 		s.mu.Unlock()
 		return e
 	}
 	s.mu.Unlock()
 
-	fresh := &cacheEntry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, shard: s, lastUsed: q.now, pins: 1}
+	fresh := &cacheEntry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, shard: s, pins: 1}
+	fresh.lastUsed, fresh.sampled = q.now, q.sampled
 	if fresh.handle == telemetry.Dropped {
 		fresh.drop = accounting.FindDrop(c.sink, q.labels)
 	}
@@ -161,7 +165,7 @@ func (c *handleCache) insertLocked(s *shard, q handleQuery, fresh *cacheEntry) (
 	switch {
 	case old.isValidFor(q):
 		old.pins++
-		old.lastUsed = q.now
+		old.lastUsed, old.sampled = q.now, q.sampled
 		return old, fresh
 	case s.closed, old != nil && old.pins > 0, old == nil && !c.admitSeries(q.labels):
 		return fresh, nil

@@ -275,6 +275,7 @@ func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (write
 	for _, i := range indexes {
 		item := &list[i]
 		query := handleQuery{labels: item.labels, known: item.known, md: r.findMetadata(s, item), epoch: b.Epoch, now: now}
+		query.sampled = item.findLastTime()
 		e := s.cache.pin(lane, query)
 		w.pinned = append(w.pinned, e)
 

@@ -58,13 +58,17 @@ func (s *search) searchDiscovery() {
 		i = s.searchMonitors(i)
 	}
 
+	outcome := explain.NotFound
 	for _, c := range s.Status.Conditions {
 		isDiscovery := s.Pipeline.FindKind(c.Component).Traits.Has(component.Discovers)
+		if isDiscovery {
+			outcome = explain.Unknown
+		}
 		if isDiscovery || c.Code == condition.InputInvalid {
 			i = i.with(s.at(explain.Discovery, c.Component), "this may be the cause: %s", c.Detail)
 		}
 	}
-	s.end(explain.NotFound, i)
+	s.end(outcome, i)
 }
 
 func (s *search) listJobs() (jobs []string) {

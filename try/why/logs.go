@@ -42,6 +42,7 @@ func (s *search) followLogs(ctx context.Context) {
 		}
 
 		s.report.Matching++
+		s.report.HasUnshared = s.report.HasUnshared || l.Since.IsZero()
 		if s.report.Examined < s.query.Limit {
 			s.report.Examined++
 			s.followLog(ctx, l)

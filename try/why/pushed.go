@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/metrics/receive"
 )
 
 // maxPushPause is twice the interval at which most senders push.
@@ -16,16 +17,16 @@ const maxPushPause = 2 * time.Minute
 
 // A pushReceiver is a component that accepts series.
 type pushReceiver interface {
-	// ListPushed yields the series of the last minutes, with the time of their last request.
-	ListPushed() iter.Seq2[labels.Labels, time.Time]
+	// ListPushed yields the series of the last minutes.
+	ListPushed() iter.Seq[receive.Push]
 }
 
 // followPushed follows the wanted series that were recently pushed to this node, and reports whether there are any.
 func (s *search) followPushed(ctx context.Context) (isFound bool) {
 	for id, receiver := range s.Pipeline.ComponentsAs[pushReceiver]() {
-		for _, pushed := range s.selectSeries(receiver.ListPushed()) {
+		for _, pushed := range s.selectSeries(receiver.ListPushed(), func(p receive.Push) labels.Labels { return p.Labels }) {
 			i := newPushedItem(pushed, s.at(explain.Source, id), time.Now())
-			i.isGuess = s.lacksLabels(pushed.labels)
+			i.isGuess = s.lacksLabels(pushed.Labels)
 			isFound = isFound || !i.isGuess
 			s.forward(ctx, i, id)
 		}
@@ -33,9 +34,10 @@ func (s *search) followPushed(ctx context.Context) (isFound bool) {
 	return isFound
 }
 
-func newPushedItem(pushed sample, at explain.Step, now time.Time) item {
-	i := newItem(pushed.labels, explain.SameItem)
-	pause := now.Sub(pushed.time).Round(time.Second)
+func newPushedItem(pushed receive.Push, at explain.Step, now time.Time) item {
+	i := newItem(pushed.Labels, explain.SameItem)
+	i.time = pushed.Sampled
+	pause := now.Sub(pushed.Arrived).Round(time.Second)
 
 	// A load balancer may have chosen another node since, whose trail then replaces this one.
 	if pause > maxPushPause {
@@ -43,5 +45,5 @@ func newPushedItem(pushed sample, at explain.Step, now time.Time) item {
 		i.Evidence = explain.SameSource
 		i.Job = ""
 	}
-	return i.with(at, "%s last arrived %s ago; its timestamps are not checked", pushed.labels.Get(model.MetricNameLabel), pause)
+	return i.with(at, "%s last arrived %s ago", pushed.Labels.Get(model.MetricNameLabel), pause)
 }

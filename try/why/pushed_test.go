@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/explain"
+	"github.com/divvy-collector/divvy/metrics/receive"
 )
 
 func TestSeriesIsQuietUnlessSomeNodeHasRecentlyReceivedIt(t *testing.T) {
@@ -17,7 +18,7 @@ func TestSeriesIsQuietUnlessSomeNodeHasRecentlyReceivedIt(t *testing.T) {
 		t.Helper()
 		var parts []explain.Part
 		for _, pause := range pauses {
-			i := newPushedItem(sample{series, now.Add(-pause)}, explain.Step{Stage: explain.Source}, now)
+			i := newPushedItem(receive.Push{Labels: series, Arrived: now.Add(-pause)}, explain.Step{Stage: explain.Source}, now)
 			i = i.with(explain.Step{Stage: explain.Delivery}, "no error")
 			if i.Outcome == explain.Unknown {
 				i.Outcome = explain.Sent

@@ -42,10 +42,10 @@ type page struct {
 	err    error
 }
 
-// A sample is a series on a page, or a pushed one.
+// A sample is a series on a page.
 type sample struct {
 	labels labels.Labels
-	time   time.Time // on a page its own timestamp, or zero; otherwise that of its last request
+	time   time.Time // zero: that of the scrape
 }
 
 // selectByAddress returns a selector for the health of the targets whose address is the query, or nil.
@@ -162,25 +162,27 @@ func (s *search) readPage(ctx context.Context, t status.Target) page {
 	}
 
 	p := page{rules: rules, names: map[string]bool{}}
-	p.series = s.selectSeries(func(yield func(labels.Labels, time.Time) bool) {
+	samples := func(yield func(sample) bool) {
 		for lset, at := range all {
 			p.names[lset.Get(model.MetricNameLabel)] = true
-			if !yield(lset, at) {
+			if !yield(sample{lset, at}) {
 				return
 			}
 		}
-	})
+	}
+	p.series = s.selectSeries(samples, func(x sample) labels.Labels { return x.labels })
 	return p
 }
 
 // selectSeries returns the series that match the query, or else those that may still get its labels.
-func (s *search) selectSeries(all iter.Seq2[labels.Labels, time.Time]) (matching []sample) {
-	var incomplete []sample
-	for lset, at := range all {
+func (s *search) selectSeries[T any](all iter.Seq[T], labelsOf func(T) labels.Labels) (matching []T) {
+	var incomplete []T
+	for series := range all {
+		lset := labelsOf(series)
 		if s.wanted.Matches(lset) && len(matching) < maxFollowed {
-			matching = append(matching, sample{lset, at})
+			matching = append(matching, series)
 		} else if s.mayMatch(lset) && len(incomplete) < maxFollowed {
-			incomplete = append(incomplete, sample{lset, at})
+			incomplete = append(incomplete, series)
 		}
 	}
 
@@ -199,6 +201,9 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	}
 
 	switch name := s.findValue(model.MetricNameLabel); {
+	case t.Health == status.Down && name == "" && i.Evidence == explain.AnySource:
+		i.Job = "" // one trail stands for all such targets
+		s.end(explain.Unknown, i.withGap(at, "the target is down, so it is not known whether its page has these labels"))
 	case t.Health == status.Down:
 		i.Variant = condition.FindReason(t.Cause)
 		s.end(explain.Down, i.with(at, "the target is down: %s", t.Err))
@@ -224,6 +229,7 @@ func (s *search) followPage(ctx context.Context, t status.Target, p page) {
 	}
 
 	i.Evidence = explain.SameItem
+	s.report.HasUnshared = s.report.HasUnshared || (!t.Clustered && len(p.series) > 0)
 	for n, exposed := range p.series {
 		name := exposed.labels.Get(model.MetricNameLabel)
 		series := i.with(at, "the target is up, and has %s", name)
