@@ -277,7 +277,7 @@ type prometheusScrape struct {
 	pool     *scrape.Pool
 	settings scrapeArgs // of pool; only Update reads them
 
-	primed atomic.Bool // has had targets, or is not clustered
+	primed atomic.Bool // has targets, or is not clustered
 
 	mu         sync.Mutex
 	forwardTo  []telemetry.Sink
@@ -338,12 +338,10 @@ func (s *prometheusScrape) applyArguments(a scrapeArgs) {
 	s.mu.Unlock()
 
 	s.pool.SetTargets(args.ViewTargets(a.Targets))
-	if len(a.Targets) > 0 || !a.isClustered() {
-		s.primed.Store(true)
-	}
+	s.primed.Store(len(a.Targets) > 0 || !a.isClustered())
 }
 
-// Primed reports whether there have been targets to share.
+// Primed reports whether there are targets to share, or none are needed.
 func (s *prometheusScrape) Primed() bool { return s.primed.Load() }
 
 // AwaitsTargets reports whether only a first target is needed for Primed.

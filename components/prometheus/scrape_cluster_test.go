@@ -2,6 +2,7 @@ package prometheus
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,8 +63,8 @@ func TestScrapeIsPrimedByItsFirstTargets(t *testing.T) {
 			if err := c.Update(decode(next)); err != nil {
 				t.Fatal(err)
 			}
-			if !c.Primed() {
-				t.Errorf("%q: not primed with %s after having been", clustering, next)
+			if want := next != `[]` || !strings.Contains(clustering, "true"); c.Primed() != want {
+				t.Errorf("%q: after a change to %s, primed is %t", clustering, next, !want)
 			}
 		}
 	}

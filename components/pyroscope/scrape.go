@@ -161,7 +161,7 @@ type pyroscopeScrape struct {
 	env  component.Env
 	pool *scrape.Pool
 
-	primed atomic.Bool // has had targets, or needs none because clustering is off
+	primed atomic.Bool // has targets, or needs none because clustering is off
 
 	mu        sync.Mutex
 	forwardTo []profiles.Sink
@@ -203,12 +203,10 @@ func (s *pyroscopeScrape) applyArguments(a scrapeArguments) {
 	s.mu.Unlock()
 
 	s.pool.SetTargets(args.Targets(a.Targets))
-	if len(a.Targets) > 0 || !a.isClustered() {
-		s.primed.Store(true)
-	}
+	s.primed.Store(len(a.Targets) > 0 || !a.isClustered())
 }
 
-// Primed reports whether the component has had targets, or needs none.
+// Primed reports whether the component has targets, or needs none.
 func (s *pyroscopeScrape) Primed() bool { return s.primed.Load() }
 
 // AwaitsTargets reports whether only a first target is needed for Primed.

@@ -64,8 +64,8 @@ type (
 	Server interface{ Handler() http.Handler }
 
 	// A Primer has a prerequisite for its share of the cluster's work, such as its first targets or
-	// an open queue. A node does not participate until Primed has returned true; later results are
-	// ignored.
+	// an open queue. A node does not participate until Primed has returned true, if it does so on
+	// a peer. Later results only tell starting peers whether to wait.
 	Primer interface{ Primed() bool }
 
 	// A SharedDiscoverer may watch only the pods that this node needs. Otherwise its status is zero.

@@ -112,3 +112,28 @@ prometheus.scrape "none" {
 `, asNode("a"))
 	waitFor(t, primeTimeout*3/4, "it serves", c.isReady)
 }
+
+// All applications are scaled to zero, and then the nodes are replaced.
+func TestNodeJoinsIfItsPeersHaveLostAllTargets(t *testing.T) {
+	t.Parallel()
+	const config = `
+prometheus.scrape "pods" {
+	targets    = [%s]
+	forward_to = []
+
+	clustering {
+		enabled = true
+	}
+}
+`
+	first := startCollector(t, fmt.Sprintf(config, `{"__address__" = "127.0.0.1:1"}`), asNode("first"))
+	waitFor(t, waitTimeout, "the first node serves", first.isReady)
+
+	first.writeConfig(fmt.Sprintf(config, ""))
+	if status, body := first.get("/-/reload"); status != http.StatusOK {
+		t.Fatalf("status %d: %s", status, body)
+	}
+
+	second := startCollector(t, fmt.Sprintf(config, ""), asNode("second", first.Addr()))
+	waitFor(t, primeTimeout*3/4, "the second node joins", second.cluster.node.IsReady)
+}

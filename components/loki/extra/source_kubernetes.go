@@ -95,7 +95,7 @@ func (k *sourceKubernetes) Update(a podsArguments) error {
 type podLogs struct {
 	env       component.Env
 	source    *kubepods.Source
-	primed    atomic.Bool // has had targets, or needs none because clustering is off
+	primed    atomic.Bool // has targets, or needs none because clustering is off
 	clustered atomic.Bool // logs are distributed among the nodes
 
 	// Used only while arguments or targets are applied.
@@ -134,9 +134,7 @@ func (p *podLogs) applySettings(client kubernetes.Client, clustered bool, settin
 		settings.Lease = p.env.Lease
 	}
 
-	if settings.List.Len() > 0 || !clustered {
-		p.primed.Store(true)
-	}
+	p.primed.Store(settings.List.Len() > 0 || !clustered)
 
 	if p.source != nil {
 		return p.source.Update(settings)
@@ -183,7 +181,7 @@ func (p *podLogs) TargetSummary() status.TargetSummary {
 // Run reads logs until ctx is done.
 func (p *podLogs) Run(ctx context.Context) error { return p.source.Run(ctx) }
 
-// Primed reports whether the component has had targets, or needs none.
+// Primed reports whether the component has targets, or needs none.
 func (p *podLogs) Primed() bool { return p.primed.Load() }
 
 // AwaitsTargets reports whether only a first target is needed for Primed.
