@@ -109,28 +109,36 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		}
 	}
 
-	outcome, text := judgeQueue(endpoints[n], tenant)
-	lossOutcome, loss := judgeLosses(endpoints[n], s.describeSelf(), i.labels, tenant)
+	writer, canTell := s.Pipeline.ComponentAs[rejectionFinder](c.ID)
+	isSuspect := canTell && writer.IsRejected(n, i.labels, ownTenant)
+	s.endAtEndpoint(i, at, endpoints[n], isSuspect)
+}
+
+// endAtEndpoint ends the trail of an item whose Variant is its tenant. isSuspect says that the writer has found
+// the item to be a cause of rejections.
+func (s *search) endAtEndpoint(i item, at explain.Step, e status.Endpoint, isSuspect bool) {
+	tenant := i.Variant
+	outcome, text := judgeQueue(e, tenant)
+	lossOutcome, loss := judgeLosses(e, s.describeSelf(), i.labels, tenant)
 	if outcome == explain.Sent || lossOutcome == explain.Rejected {
 		outcome = lossOutcome
 		text = loss
 	}
-
-	writer, canTell := s.Pipeline.ComponentAs[rejectionFinder](c.ID)
-	if outcome != explain.Rejected && canTell && writer.IsRejected(n, i.labels, ownTenant) {
+	if outcome != explain.Rejected && isSuspect {
 		outcome = explain.Rejected
-		text = "rejected; the last response was " + cmp.Or(findTenantError(endpoints[n], tenant), endpoints[n].LastFailure)
+		text = "rejected; the last response was " + cmp.Or(findTenantError(e, tenant), e.LastFailure)
 	}
 
 	if outcome == explain.Waiting { // one node may have the error, while the others wait for it
 		i.Variant += condition.FindReason(text)
 	}
-	tenantErr, hasOwnQueue := endpoints[n].WaitingTenants[tenant]
-	mayAwaitPeer := endpoints[n].WaitsFor != "" || (hasOwnQueue && tenantErr == "")
+	tenantErr, hasOwnQueue := e.WaitingTenants[tenant]
+	mayAwaitPeer := e.WaitsFor != "" || (hasOwnQueue && tenantErr == "")
 	if outcome == explain.Waiting && mayAwaitPeer {
-		i.Awaited = endpoints[n].URL
+		i.Awaited = e.URL
 		i.AwaitedTenant = tenant
 	}
+
 	if outcome == explain.Sent || outcome == explain.Unknown { // an earlier step may know more
 		outcome = cmp.Or(i.Outcome, outcome)
 	}
