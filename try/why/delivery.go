@@ -71,6 +71,8 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	tenant := cmp.Or(ownTenant, c.Tenants[n])
 	i.labels = labels.NewBuilder(i.labels).Del(telemetry.TenantLabel).Labels()
 	i.Variant = tenant
+	i.tenant = tenant
+	i.hasOwnTenant = tenant != c.Tenants[n]
 	s.delivered = append(s.delivered, i.labels)
 
 	destination := endpoints[n].URL
@@ -114,12 +116,12 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 	s.endAtEndpoint(i, at, endpoints[n], isSuspect)
 }
 
-// endAtEndpoint ends the trail of an item whose Variant is its tenant. isSuspect says that the writer has found
-// the item to be a cause of rejections.
+// endAtEndpoint ends a trail with the state of an endpoint. isSuspect says that the writer has found the item
+// to be a cause of rejections.
 func (s *search) endAtEndpoint(i item, at explain.Step, e status.Endpoint, isSuspect bool) {
-	tenant := i.Variant
+	tenant := i.tenant
 	outcome, text := judgeQueue(e, tenant)
-	lossOutcome, loss := judgeLosses(e, s.describeSelf(), i.labels, tenant)
+	lossOutcome, loss := judgeLosses(e, s.describeSelf(), i)
 	if outcome == explain.Sent || lossOutcome == explain.Rejected {
 		outcome = lossOutcome
 		text = loss
@@ -149,7 +151,7 @@ func (s *search) endAtEndpoint(i item, at explain.Step, e status.Endpoint, isSus
 // endpoint, or a rejection that names it, is certain to concern it.
 func (s *search) deliverUncertain(i item, at explain.Step, e status.Endpoint) {
 	outcome, text := judgeQueue(e, "")
-	lossOutcome, loss := judgeLosses(e, s.describeSelf(), i.labels, "")
+	lossOutcome, loss := judgeLosses(e, s.describeSelf(), i)
 	switch {
 	case lossOutcome == explain.Rejected:
 		outcome = lossOutcome
@@ -184,7 +186,7 @@ func (s *search) recordWrite(i item, writer string, n int, url string) {
 	}
 
 	s.report.Writes = append(s.report.Writes, explain.Write{
-		Series:      xxhash.Sum64(fmt.Appendln(nil, writer, n, host, url, i.Variant, i.labels)),
+		Series:      xxhash.Sum64(fmt.Appendln(nil, writer, n, host, url, i.tenant, i.labels)),
 		Source:      xxhash.Sum64(fmt.Appendln(nil, i.target.Component, i.target.Key)),
 		Description: formatLabels(i.labels),
 		Target:      status.HidePasswords(i.target.URL),

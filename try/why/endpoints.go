@@ -23,21 +23,21 @@ import (
 // maxDelay is the delay that the status tolerates.
 const maxDelay = 8 * time.Second
 
-// judgeLosses returns whether the recent losses of an endpoint concern an item of a tenant. own has only this node.
+// judgeLosses returns whether the recent losses of an endpoint concern an item. own has only this node.
 // The outcome is Sent if all of them have ended, or are known to be about others.
-func judgeLosses(e status.Endpoint, own *fleet.Status, item labels.Labels, tenant string) (outcome explain.Outcome, text string) {
+func judgeLosses(e status.Endpoint, own *fleet.Status, i item) (outcome explain.Outcome, text string) {
 	outcome = explain.Sent
 	text = "sent without a known error"
 	for _, f := range own.Nodes[0].Findings {
 		isOfEndpoint := f.Kind == accounting.Discards && f.Component == e.Component && f.Endpoint == e.URL
-		isOfOtherTenant := f.Tenant != "" && tenant != "" && f.Tenant != tenant
-		if !isOfEndpoint || isOfOtherTenant {
+		if !isOfEndpoint || isOfOtherTenant(f, i) {
 			continue
 		}
 
 		reason := strings.TrimSuffix(f.Reason+": "+f.Response, ": ")
-		isNamed := names(f.Example+" "+f.Response, item)
-		hasEnded := own.HasLossEnded(f)
+		isNamed := names(f.Example+" "+f.Response, i.labels)
+		hasComeSince := i.arrived.IsZero() || i.arrived.After(f.Latest)
+		hasEnded := own.HasLossEnded(f) && (hasComeSince || !isNamed)
 		switch {
 		case hasEnded && isNamed && f.Unit != accounting.Samples: // the log may have had no line since
 			outcome = explain.Unknown
@@ -58,6 +58,15 @@ func judgeLosses(e status.Endpoint, own *fleet.Status, item labels.Labels, tenan
 		}
 	}
 	return outcome, text
+}
+
+// isOfOtherTenant reports whether a loss is known not to concern the tenant of an item. A rejected request
+// without a tenant was for that of the endpoint; other losses, such as those of a full queue, have no cause.
+func isOfOtherTenant(loss accounting.Finding, i item) bool {
+	if loss.Tenant == "" {
+		return loss.Cause != "" && i.hasOwnTenant
+	}
+	return i.tenant != "" && i.tenant != loss.Tenant
 }
 
 // judgeQueue returns the state of a tenant's queue. The outcome is Sent if it delivers in time.

@@ -30,7 +30,7 @@ func TestRejectionConcernsOnlyItsTenantAndItsTime(t *testing.T) {
 		}
 		own := &fleet.Status{At: now, Nodes: []fleet.Node{{Findings: []accounting.Finding{rejection}}}}
 
-		got, text := judgeLosses(endpoint, own, labels.FromStrings("job", job), tenant)
+		got, text := judgeLosses(endpoint, own, item{labels: labels.FromStrings("job", job), tenant: tenant})
 		if got != want || !strings.Contains(text, wantText) {
 			t.Errorf("%s of job %s and tenant %q, %s later: got %s, %q", unit, job, tenant, age, got, text)
 		}
@@ -42,4 +42,23 @@ func TestRejectionConcernsOnlyItsTenantAndItsTime(t *testing.T) {
 	f(accounting.Lines, 2*time.Minute, "db", "bank", explain.Unknown, "last rejected at 11:58")
 	f(accounting.Lines, 2*time.Minute, "web", "bank", explain.Sent, "without a known error")
 	f(accounting.Samples, 2*time.Minute, "db", "bank", explain.Sent, "since 11:58")
+}
+
+func TestRejectionOfTheDefaultTenantLastsUntilThePushedSeriesReturns(t *testing.T) {
+	now := time.Date(2027, 1, 9, 12, 0, 0, 0, time.UTC)
+	rejection := accounting.Finding{Kind: accounting.Discards, Unit: accounting.Samples, Cause: "too old", Response: `too old: orders{job="shop"}`}
+	orders := labels.FromStrings("__name__", "orders", "job", "shop")
+
+	f := func(age time.Duration, i item, want explain.Outcome) {
+		t.Helper()
+		rejection.Latest = now.Add(-age)
+		own := &fleet.Status{At: now, Nodes: []fleet.Node{{Findings: []accounting.Finding{rejection}}}}
+		if got, text := judgeLosses(status.Endpoint{}, own, i); got != want {
+			t.Errorf("%+v, %s later: got %s, %q; want %s", i, age, got, text, want)
+		}
+	}
+	f(0, item{labels: orders, tenant: "platform"}, explain.Rejected)
+	f(0, item{labels: orders, tenant: "bank", hasOwnTenant: true}, explain.Sent)
+	f(time.Minute, item{labels: orders, arrived: now.Add(-61 * time.Second)}, explain.Rejected)
+	f(time.Minute, item{labels: orders, arrived: now}, explain.Sent)
 }

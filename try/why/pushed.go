@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/metrics/receive"
 )
@@ -26,6 +27,7 @@ func (s *search) followPushed(ctx context.Context) (isFound bool) {
 	for id, receiver := range s.Pipeline.ComponentsAs[pushReceiver]() {
 		for _, pushed := range s.selectSeries(receiver.ListPushed(), func(p receive.Push) labels.Labels { return p.Labels }) {
 			i := newPushedItem(pushed, s.at(explain.Source, id), time.Now())
+			i = i.withSendersErrors(id, s.Status.Findings)
 			i.isGuess = s.lacksLabels(pushed.Labels)
 			isFound = isFound || !i.isGuess
 			s.forward(ctx, i, id)
@@ -37,6 +39,7 @@ func (s *search) followPushed(ctx context.Context) (isFound bool) {
 func newPushedItem(pushed receive.Push, at explain.Step, now time.Time) item {
 	i := newItem(pushed.Labels, explain.SameItem)
 	i.time = pushed.Sampled
+	i.arrived = pushed.Arrived
 	pause := now.Sub(pushed.Arrived).Round(time.Second)
 
 	// A load balancer may have chosen another node since, whose trail then replaces this one.
@@ -46,4 +49,14 @@ func newPushedItem(pushed receive.Push, at explain.Step, now time.Time) item {
 		i.Job = ""
 	}
 	return i.with(at, "%s last arrived %s ago", pushed.Labels.Get(model.MetricNameLabel), pause)
+}
+
+// withSendersErrors adds a gap if a component has begun to reject requests since the item last arrived there.
+func (i item) withSendersErrors(id string, findings []accounting.Finding) item {
+	for _, f := range findings {
+		if f.Component == id && f.IsSendersError() && f.Since.After(i.arrived) {
+			return i.withGap(i.Steps[0], "since then, requests are rejected, perhaps those of its sender: %s", f.Reason)
+		}
+	}
+	return i
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/base/accounting"
 	"github.com/divvy-collector/divvy/fleet/explain"
 	"github.com/divvy-collector/divvy/metrics/receive"
 )
@@ -33,4 +34,21 @@ func TestSeriesIsQuietUnlessSomeNodeHasRecentlyReceivedIt(t *testing.T) {
 	f(explain.Sent, time.Minute)
 	f(explain.Quiet, 3*time.Minute)
 	f(explain.Sent, 3*time.Minute, time.Second)
+}
+
+func TestRejectedRequestsConcernOnlySeriesThatHaveNotArrivedSince(t *testing.T) {
+	now := time.Date(2027, 1, 9, 12, 0, 0, 0, time.UTC)
+	rejection := accounting.Finding{Kind: accounting.Fails, Component: "in", Status: 400, Since: now.Add(-30 * time.Second)}
+
+	f := func(id string, pause time.Duration, wantGap bool) {
+		t.Helper()
+		i := newPushedItem(receive.Push{Arrived: now.Add(-pause)}, explain.Step{Stage: explain.Source}, now)
+		steps := i.withSendersErrors(id, []accounting.Finding{rejection}).Steps
+		if steps[len(steps)-1].IsGap != wantGap {
+			t.Errorf("%s, %s after the last push: %+v", id, pause, steps)
+		}
+	}
+	f("in", time.Minute, true)
+	f("in", time.Second, false)
+	f("other", time.Minute, false)
 }

@@ -103,6 +103,10 @@ type item struct {
 	loss        string        // why the scrapes of its job lose samples
 	mayCollide  bool          // the loss is that of a later rule, which gives several series the same labels
 
+	tenant       string    // set at an endpoint; "": none, or not known
+	hasOwnTenant bool      // it is not that of the endpoint
+	arrived      time.Time // when it was last pushed; zero: it is collected
+
 	target *status.Target // only for the first series of a page, whose writes are recorded
 }
 
