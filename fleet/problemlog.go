@@ -69,8 +69,10 @@ func (l *problemLog) observe(node string, problems []Problem, now time.Time) {
 
 	for id, old := range l.open {
 		// The status omits an effect once it knows the cause, such as the timeout behind a delay.
+		// A rejection lets the queue advance, and may outlast any delay.
 		isCause := func(p Problem) bool {
-			return p.Component == old.Component && p.Endpoint == old.Endpoint && explains(p.Code, old.Code)
+			isSameSubject := p.Component == old.Component && p.Endpoint == old.Endpoint
+			return isSameSubject && rules[p.Code].severity == SeverityDelayed && explains(p.Code, old.Code)
 		}
 
 		switch _, lasts := open[id]; {

@@ -53,6 +53,8 @@ func TestProblemIsNotResolvedWhileItsCauseLasts(t *testing.T) {
 	}
 	f(failing, "2s")
 
+	f(Problem{Code: condition.ReceiverRejects, Component: "w", Endpoint: "U"}, "1s")
+
 	failing.Endpoint = "V"
 	f(failing, "1s")
 }
