@@ -58,5 +58,11 @@ func TestWhyFollowsPushedSeriesThroughTheRules(t *testing.T) {
 	d.checkFleetOutput(1, "why debug_depth", "^dropped", "rule 1")
 	d.checkFleetOutput(1, "why old_name", "^renamed", "new_name")
 	d.checkFleetOutput(0, "why new_name", "^sent", "derived or renamed")
+
+	const labelled = `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "carts", "gauge": {"dataPoints": [
+		{"asInt": "1", "timeUnixNano": "%d", "attributes": [{"key": "version", "value": {"stringValue": "2"}}]}]}}]}]}]}`
+	postJSON(t, "http://"+fx.host+":25001/v1/metrics", fmt.Sprintf(labelled, time.Now().UnixNano()))
+	d.checkFleetOutput(0, "why carts", "one of 2 alike", `version="2"`)
+
 	d.checkFleetOutput(1, "why refunds", "^unknown", "If it is pushed")
 }

@@ -236,6 +236,7 @@ func TestWhyNamesEachCauseOfMissingData(t *testing.T) {
 	f("down", "503", "http://"+c.host+":24418/down?n=3")
 
 	f("not found", "no pattern matches it", logs+"/app.txt")
+	f("not found", "has this name(; similar|\n)", "typo/gone.log")
 	f("not found", "the pattern matches no file", `{job="typo"}`)
 	f("not found", "no such file", logs+"/gone.log")
 	f("dropped", "excludes it", logs+"/skip.log")

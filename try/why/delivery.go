@@ -91,7 +91,7 @@ func (s *search) deliver(i item, c plan.Component, n int) {
 		return
 	case hasCollided, isMissing:
 		i.Steps = i.Steps[:2] // up to its source
-		s.end(explain.Lost, i.with(i.Steps[1], "samples are lost: %s", i.loss))
+		s.end(explain.Lost, i.with(i.Steps[1], "in its job, samples are lost: %s", i.loss))
 		return
 	case !s.wanted.Matches(i.labels):
 		i.Outcome = explain.Renamed

@@ -51,7 +51,11 @@ func (s *search) searchDiscovery() {
 	i := newItem(labels.EmptyLabels(), explain.NoMatch)
 	anywhere := explain.Step{Stage: explain.Discovery}
 	if len(s.wanted) == 0 {
-		i = i.with(anywhere, "no current log or target has this name, and no pattern matches it%s", describeSimilar(s.query.Text, s.searchPatterns()))
+		text := "no current log or target has this name"
+		if filepath.IsAbs(s.query.Text) { // a part of a name cannot be compared with patterns
+			text += ", and no pattern matches it"
+		}
+		i = i.with(anywhere, "%s%s", text, describeSimilar(s.query.Text, s.searchPatterns()))
 	} else {
 		i = i.with(anywhere, "no current target or log has these labels%s", describeSimilar(s.findValue(model.JobLabel), s.listJobs()))
 		i = i.with(anywhere, "if a page, rule or stage sets them later, ask for the metric's name or the log's path alone")

@@ -3,6 +3,7 @@ package why
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -25,7 +26,11 @@ type pushReceiver interface {
 // followPushed follows the wanted series that were recently pushed to this node, and reports whether there are any.
 func (s *search) followPushed(ctx context.Context) (isFound bool) {
 	for id, receiver := range s.Pipeline.ComponentsAs[pushReceiver]() {
-		for _, pushed := range s.selectSeries(receiver.ListPushed(), func(p receive.Push) labels.Labels { return p.Labels }) {
+		// The first of the series that end alike is shown, which must not be one that has just stopped.
+		list := s.selectSeries(receiver.ListPushed(), func(p receive.Push) labels.Labels { return p.Labels })
+		slices.SortFunc(list, func(a, b receive.Push) int { return b.Arrived.Compare(a.Arrived) })
+
+		for _, pushed := range list {
 			i := newPushedItem(pushed, s.at(explain.Source, id), time.Now())
 			i = i.withSendersErrors(id, s.Status.Findings)
 			i.isGuess = s.lacksLabels(pushed.Labels)
