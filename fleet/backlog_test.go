@@ -33,6 +33,7 @@ func TestDeliveryProblemNamesTheCauseOfTheLag(t *testing.T) {
 	f(status.Endpoint{Via: "b", Lag: time.Minute}, "w is 1m0s behind in sending to U through node b, because its own requests fail")
 
 	f(status.Endpoint{WaitsFor: "b", Lag: 3 * time.Second}, "")
+	f(status.Endpoint{WaitsFor: "b", Lag: time.Minute, Behind: 3 * time.Second}, "w is 1m0s behind in sending to U")
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Minute}, "w waits for node b, whose older samples must reach U first")
 	f(status.Endpoint{WaitsFor: "b", FailingSince: since, Err: "EOF"}, "w waits for node b, whose older samples must reach U first; last error: EOF")
 

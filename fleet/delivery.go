@@ -39,7 +39,7 @@ func classifyDelivery(e status.Endpoint, now time.Time) condition.Code {
 		return condition.ReceiverRejects
 	case !isFailing && e.Delay() <= maxLag:
 		return ""
-	case state == BacklogWaiting:
+	case isDelayedByPeer(e):
 		return condition.QueueWaiting
 	case isFailing:
 		return condition.ReceiverFailing
@@ -47,6 +47,13 @@ func classifyDelivery(e status.Endpoint, now time.Time) condition.Code {
 		return condition.ItemsFailing
 	}
 	return condition.QueueBehind
+}
+
+// isDelayedByPeer reports whether a wait for a peer can explain the delay of an endpoint. After targets have moved,
+// the main queue waits for a few seconds, which says nothing about the longer delay of a tenant.
+func isDelayedByPeer(e status.Endpoint) bool {
+	isMainCurrent := e.Behind > 0 && e.Behind <= maxLag // 0 if the node does not report it
+	return e.WaitsFor != "" && !isMainCurrent
 }
 
 // isAbout reports whether p concerns the receiver of an endpoint.

@@ -162,7 +162,7 @@ func (o *Observer) addProblems(n *Node, now time.Time) {
 // rejected.
 func (o *Observer) Reloaded(err error) {
 	e := Event{At: o.cfg.Now(), Seen: o.cfg.Self, Node: o.cfg.Self, Moved: -1, Kind: EventReloaded}
-	e.Text = e.Node + " runs a new configuration"
+	e.Text = e.Node + " has reloaded its configuration"
 	if err != nil {
 		e.Kind = EventRefused
 		e.Text = fmt.Sprintf("%s rejected a new configuration and keeps the previous one: %s", e.Node, err)

@@ -13,7 +13,7 @@ import (
 // HasFailingTenants reports whether the state of an endpoint is explained by some tenants that fail.
 // A relay, a wait for a peer and lost samples take precedence.
 func HasFailingTenants(e status.Endpoint) bool {
-	return e.FailingTenants != nil && e.Via == "" && e.WaitsFor == "" && !e.Refused
+	return e.FailingTenants != nil && e.Via == "" && !isDelayedByPeer(e) && !e.Refused
 }
 
 // DescribeFailingTenants returns the number of failing tenants, and the first ones with their errors.

@@ -34,7 +34,7 @@ func TestCheckpointRestoresEventsUnlessItIsDamaged(t *testing.T) {
 		}
 	}
 
-	const reloaded = "runs a new configuration"
+	const reloaded = "has reloaded its configuration"
 	const lost = "has lost its copy of the history"
 	f(saved, reloaded, lost)
 	f(nil, lost, reloaded)
