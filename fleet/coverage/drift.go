@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	// driftGracePeriod is how long configurations may differ after the last step of a rollout. A kubelet may need
-	// 90 seconds to update a ConfigMap, and a deleted pod of the chart's Deployment runs as long with the old one.
-	driftGracePeriod = 2 * time.Minute
+	// driftGracePeriod is how long configurations may differ after the last step of a rollout.
+	driftGracePeriod = time.Minute
 
 	// maxRollout is how long they may differ at all. New nodes look like steps of a rollout.
 	maxRollout = time.Hour

@@ -27,7 +27,7 @@ func newFleetCollector(lastCheck *cell.Cell[checkResult]) *fleetCollector {
 		disagreeing: prometheus.NewDesc("divvy_fleet_nodes_disagreeing",
 			"Nodes whose targets of a component differ from those of most, for longer than an interval.", component, nil),
 		drifting: prometheus.NewDesc("divvy_fleet_config_drift_nodes",
-			"Nodes whose configuration differs from that of most, for longer than two minutes.", nil, nil),
+			"Nodes whose configuration differs from that of most, for longer than a minute.", nil, nil),
 		silent: prometheus.NewDesc("divvy_fleet_silent_nodes",
 			"Nodes that did not respond to this node's last poll.", nil, nil),
 	}

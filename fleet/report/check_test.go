@@ -167,9 +167,9 @@ func TestDriftIsReportedAfterAMinute(t *testing.T) {
 		b.Status.Config.Files = map[string]string{"x.alloy": "1", "y.alloy": "2"}
 		b.Status.Config.Components = map[string]string{"k.a": "1", "k.b": "2", "k.c": "1"}
 		b.Mu.Unlock()
-		time.Sleep(115 * time.Second)
+		time.Sleep(55 * time.Second)
 		if f := w.Nodes["c"].Fleet(t.Context()); len(f.Drift) > 0 || len(f.Problems) > 0 {
-			t.Errorf("after 115 s: %+v with the problems %+v", f.Drift, f.Problems)
+			t.Errorf("after 55 s: %+v with the problems %+v", f.Drift, f.Problems)
 		}
 		time.Sleep(15 * time.Second)
 		for _, node := range w.Names {

@@ -24,7 +24,7 @@ const (
 	outagePollInterval = 15 * time.Second
 	maxCheckInterval   = 5 * time.Second
 	surveyInterval     = 15 * time.Second
-	driftGracePeriod   = 2 * time.Minute
+	driftGracePeriod   = time.Minute
 	maxRollout         = time.Hour
 	maxHops            = 16
 )

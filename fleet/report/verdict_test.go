@@ -371,7 +371,7 @@ func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {
 			}
 		}
 
-		time.Sleep(driftGracePeriod - 30*time.Second)
+		time.Sleep(driftGracePeriod / 2)
 		isDrift := func(p fleet.Problem) bool {
 			return p.Severity == fleet.SeverityWarning && p.Nodes == fleet.NewNodeSet("e") && strings.HasPrefix(p.Cause, "the configuration differs")
 		}
