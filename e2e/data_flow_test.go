@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/testkit/testbed"
 )
 
@@ -163,6 +165,21 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 		c.awaitOutput("plan "+next, patterns...)
 	}
 	plan(nil, ": 1 change ", `not known here.*: env\("LOG"\)\.`, "0 gained, 0 lost, 0 relabeled", "Series: 0 of 30", "left behind: 0")
+
+	// The queue of a node that has never reached its receiver follows the new URL, as a correction.
+	c.waitUntil(membershipTimeout, "all owners of targets have delivered samples", func() bool {
+		var f fleet.Status
+		c.node("a").decodeFleetOutput(&f, "status")
+
+		hasSent := func(q status.Endpoint) bool { return q.Component == "prometheus.remote_write.out" && q.Sent > 0 }
+		delivered := 0
+		for _, n := range f.Nodes {
+			if slices.ContainsFunc(n.Queues, hasSent) {
+				delivered += n.Load.Owned
+			}
+		}
+		return delivered == 2
+	})
 	c.stopReceiver()
 	plan([]string{"29009/api", "29010/api", "very-secret", "fourth-secret"}, `remote_write.out has [1-9]\d* samples .* set name = `, "loki.write.out differs in a secret")
 	plan([]string{`scrape "app"`, `scrape "renamed"`}, "0 gained, 0 lost, 2 relabeled", "Series: 0 of 30")
