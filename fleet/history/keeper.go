@@ -51,7 +51,8 @@ type Config struct {
 	// NeedsVerdict reports whether this node may have a problem that only the status of the fleet can confirm.
 	NeedsVerdict func() bool
 
-	// RecordVerdict adds such problems to Events. They have ended unless isNeeded, which saves a poll of the status.
+	// RecordVerdict polls the status of the fleet, and adds such problems to Events. If isNeeded is false, it
+	// sends no request, and ends the problems that it has added.
 	RecordVerdict func(ctx context.Context, isNeeded bool)
 }
 
@@ -197,7 +198,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		if isPolling && isDue && !sampleDue.IsZero() {
 			k.sampleJobs(ctx)
 		} else if isDue {
-			k.cfg.RecordVerdict(ctx, false) // the polling node continues them
+			k.cfg.RecordVerdict(ctx, false) // another node polls, and records the problems that still last
 		}
 		if isDue {
 			sampleDue = time.Now().Add(poll.UntilNext(k.cfg.Now(), interval))

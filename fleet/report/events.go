@@ -22,7 +22,7 @@ func (r *Reporter) newKeeper() *history.Keeper {
 		Events:        r.listLocalEvents,
 		Targets:       r.Local.ListOwned,
 		Sources:       listSources,
-		NeedsVerdict:  func() bool { return r.Observer.NeedsVerdict() },
+		NeedsVerdict:  r.Observer.NeedsVerdict,
 		RecordVerdict: r.recordVerdict,
 	}
 	return history.NewKeeper(cfg, r.poller)

@@ -64,8 +64,8 @@ type (
 	Server interface{ Handler() http.Handler }
 
 	// A Primer has a prerequisite for its share of the cluster's work, such as its first targets or
-	// an open queue. A node does not participate until Primed has returned true, if it does so on
-	// a peer. Later results only tell starting peers whether to wait.
+	// an open queue. A starting node does not participate while Primed is false on it and true on a
+	// peer. Once a node participates, only its starting peers use the result.
 	Primer interface{ Primed() bool }
 
 	// A SharedDiscoverer may watch only the pods that this node needs. Otherwise its status is zero.

@@ -36,8 +36,11 @@ func judgeLosses(e status.Endpoint, own *fleet.Status, i item) (outcome explain.
 
 		reason := strings.TrimSuffix(f.Reason+": "+f.Response, ": ")
 		isNamed := names(f.Example+" "+f.Response, i.labels)
-		hasComeSince := i.arrived.IsZero() || i.arrived.After(f.Latest)
-		hasEnded := own.HasLossEnded(f) && (hasComeSince || !isNamed)
+
+		// Rejections also end when a sender stops, which repairs nothing.
+		wasSentAgain := i.arrived.IsZero() || i.arrived.After(f.Latest)
+		hasEnded := own.HasLossEnded(f) && (wasSentAgain || !isNamed)
+
 		switch {
 		case hasEnded && isNamed && f.Unit != accounting.Samples: // the log may have had no line since
 			outcome = explain.Unknown
