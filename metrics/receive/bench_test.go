@@ -35,7 +35,7 @@ func BenchmarkKnownSeries(b *testing.B) {
 		b.Fatal(err)
 	}
 	s := newState(Config{Name: "bench"}, discardSink{telemetry.Fanout(nil)})
-	r := &Receiver{metrics: newMetrics()}
+	r := &Receiver{metrics: newMetrics(), families: newFamilyTable()}
 	b.ReportAllocs()
 	for done := 0; done < b.N; done += size {
 		in, err := decodeRequest(s.conf, MessageV1, raw, new(memory.Reservation))
